@@ -38,8 +38,9 @@ class Comparison:
         for name, reports in runs.items():
             ratio = number(median(capacity, reports) / of_kafka) if of_kafka and name != KAFKA else ""
             costs = [cpu_micros(report) for report in reports if capacity(report)]
-            rows.append([name, spread(map(capacity, reports)), ratio, spread(costs) if costs else "", limit(reports)])
-        figures = table(["broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)
+            held, briefly = spread(map(capacity, reports)), spread(map(peak_rate, reports))
+            rows.append([name, held, ratio, briefly, spread(costs) if costs else "", limit(reports)])
+        figures = table(["broker", "records/s", "over Kafka", "peak records/s", "CPU µs per record", "limit"], rows)
         return f"## {self.heading}\n\n{self.description}\n\n{figures}\n{warnings({self.load: runs})}"
 
 
@@ -50,6 +51,8 @@ PRODUCTION = Comparison(
 The latency does not include the time that a batch takes to fill.
 A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, again if it misses, and lowers its
 result until that holds for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0.
+One pause can fail a long step, so the tables also have the peak, which is the highest rate that held in any step.
+CPU time is measured at the capacity. A lower rate has smaller fetches, and costs more for each record.
 Where the generator is the limit, the broker can do more.
 Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
 
@@ -98,3 +101,7 @@ def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, options: Options
 
 def capacity(report: Fields) -> float:
     return rate(report) if any(step["is_best"] for step in report["load_curve"]) else 0
+
+
+def peak_rate(report: Fields) -> float:
+    return max((step["offered"] for step in report["load_curve"] if not step["missed"]), default=0)
