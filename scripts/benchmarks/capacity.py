@@ -6,7 +6,7 @@ import itertools
 from functools import partial
 
 from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running
-from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
+from benchmarks.summary import cpu_micros, limit, median, number, p50_ms, rate, spread, table, warnings
 from harness import Fields
 
 HOLD_SECONDS, CONFIRM_SECONDS = 3, 30
@@ -34,13 +34,8 @@ class Comparison:
 
     def render(self, runs: Runs) -> str:
         of_kafka = median(capacity, runs[KAFKA])
-        rows = []
-        for name, reports in runs.items():
-            ratio = number(median(capacity, reports) / of_kafka) if of_kafka and name != KAFKA else ""
-            costs = [cpu_micros(report) for report in reports if capacity(report)]
-            held, briefly = spread(map(capacity, reports)), spread(map(peak_rate, reports))
-            rows.append([name, held, ratio, briefly, spread(costs) if costs else "", limit(reports)])
-        figures = table(["broker", "records/s", "over Kafka", "peak records/s", "CPU µs per record", "limit"], rows)
+        head = ["broker", "records/s", "over Kafka", "peak records/s", "CPU µs per record", "p50, ms", "limit"]
+        figures = table(head, (row(name, reports, of_kafka) for name, reports in runs.items()))
         return f"## {self.heading}\n\n{self.description}\n\n{figures}\n{warnings({self.load: runs})}"
 
 
@@ -52,7 +47,7 @@ The latency does not include the time that a batch takes to fill.
 A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, again if it misses, and lowers its
 result until that holds for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0.
 One pause can fail a long step, so the tables also have the peak, which is the highest rate that held in any step.
-CPU time is measured at the capacity. A lower rate has smaller fetches, and costs more for each record.
+CPU time and the producers' p50 are those at each broker's own capacity. A lower rate costs more for each record.
 Where the generator is the limit, the broker can do more.
 Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
 
@@ -97,6 +92,13 @@ def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, options: Options
         return report
 
     return in_turn(rivals, options.runs, search)
+
+
+def row(name: str, reports: list[Fields], of_kafka: float) -> list[str]:
+    ratio = number(median(capacity, reports) / of_kafka) if of_kafka and name != KAFKA else ""
+    held = [report for report in reports if capacity(report)]
+    at_capacity = [spread(map(figure, held)) if held else "" for figure in (cpu_micros, p50_ms)]
+    return [name, spread(map(capacity, reports)), ratio, spread(map(peak_rate, reports)), *at_capacity, limit(reports)]
 
 
 def capacity(report: Fields) -> float:

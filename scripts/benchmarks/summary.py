@@ -17,6 +17,10 @@ def cpu_micros(report: Fields) -> float:
     return (report["broker"]["cpu_seconds"] + report["utilization"]["kernel_cpu_seconds"]) / report["records"] * 1e6
 
 
+def p50_ms(report: Fields) -> float:
+    return report["latency_us"]["response"]["p50"] / 1000
+
+
 def p99_ms(report: Fields) -> float:
     return report["latency_us"]["response"]["p99"] / 1000
 

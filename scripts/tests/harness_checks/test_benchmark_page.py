@@ -5,7 +5,7 @@ import dataclasses
 import pytest
 
 import paths
-from benchmarks import origin, page
+from benchmarks import capacity, origin, page
 from benchmarks.progress import Progress
 from benchmarks.published import Origin, sections_of
 from harness import run
@@ -81,3 +81,28 @@ def test_only_the_finished_parts_of_a_section_are_reused_until_it_is_complete(di
     assert [progress.once(part, lambda: [2]) for part in ("first", "second")] == [[1], [2]]
     progress.clear()
     assert progress.once("first", lambda: [3]) == [3]
+
+
+def search_report(*steps):
+    """A step is a rate and its outcome: `missed`, `held` or `best`."""
+    curve = [{"offered": rate, "missed": outcome == "missed", "is_best": outcome == "best"} for rate, outcome in steps]
+    return {
+        "load_curve": curve,
+        "records_per_second": 200,
+        "records": 10**6,
+        "broker": {"cpu_seconds": 2},
+        "utilization": {"kernel_cpu_seconds": 1},
+        "latency_us": {"response": {"p50": 1500}},
+        "limit": "disk",
+    }
+
+
+def test_the_peak_of_a_search_is_the_highest_rate_that_held_in_any_step():
+    report = search_report((200, "best"), (300, "held"), (400, "missed"))
+    cells = capacity.row("Millrace", [report], of_kafka=100)
+    assert cells == ["Millrace", "200 (200..200)", "2", "300 (300..300)", "3 (3..3)", "1.5 (1.5..1.5)", "disk"]
+
+
+def test_a_search_in_which_no_rate_holds_has_no_costs():
+    cells = capacity.row("Millrace", [search_report((200, "missed"))], of_kafka=0)
+    assert cells == ["Millrace", "0 (0..0)", "", "0 (0..0)", "", "", "disk"]
