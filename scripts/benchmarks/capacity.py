@@ -1,5 +1,5 @@
 """The capacity of one broker on one core, beside Apache Kafka's. Each comparison is a section of its own, because it
-takes up to an hour."""
+takes about an hour."""
 
 import dataclasses
 import itertools
