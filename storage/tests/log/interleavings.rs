@@ -93,11 +93,21 @@ async fn reopen(log: &Rc<Log>, store: &Rc<Store>) -> Rc<Log> {
 
 /// Appends a record whose key and number are its offset.
 async fn append_at(store: &Store, log: &Rc<Log>, timestamp: i64, value_bytes: usize) {
-    let key = log.end_offset().to_be_bytes();
-    let mut value = key.to_vec();
+    append_with_key(store, log, log.end_offset(), timestamp, value_bytes).await;
+}
+
+/// Appends a record whose number is its offset.
+async fn append_with_key(
+    store: &Store,
+    log: &Rc<Log>,
+    key: i64,
+    timestamp: i64,
+    value_bytes: usize,
+) {
+    let mut value = log.end_offset().to_be_bytes().to_vec();
     value.resize(value_bytes, 0);
     let mut builder = BatchBuilder::new(BatchOptions::default());
-    builder.append(timestamp, Some(&key), Some(&value), &[]);
+    builder.append(timestamp, Some(&key.to_be_bytes()), Some(&value), &[]);
     append_durably(store, log, &builder.build()).await;
 }
 
@@ -150,6 +160,28 @@ async fn compact(store: &Store, log: &Log) {
 
 async fn numbers_from(store: &Store, log: &Log, offset: i64) -> Vec<u64> {
     numbers(&read_all(store, log, offset, 1 << 20).await)
+}
+
+#[test]
+fn a_read_during_a_swap_returns_either_the_old_or_the_compacted_segment() {
+    at_every_wait(async |store, id, polls| {
+        // Compaction removes the first record, so a larger batch moves to its position.
+        let log = log_with(store, id, &[1]).await;
+        append_with_key(store, &log, 0, 1, VALUE_BYTES + 500).await;
+        append_at(store, &log, 1, VALUE_BYTES).await;
+        let log = reopen(&log, store).await;
+        let merged = merge_segments(store, &log).await.unwrap();
+        let read = async {
+            let slice = log.read(0, 1 << 20, i64::MAX, true).await.unwrap();
+            let bytes = slice.to_vec(store.ring(), store.pool()).await.unwrap();
+            assert!(matches!(numbers(&bytes)[..], [0 | 1]));
+        };
+
+        let overlapped = interleave(polls, read, swap(&log, merged)).await;
+
+        assert_eq!(numbers_from(store, &log, 1).await, [1, 2]);
+        overlapped
+    });
 }
 
 #[test]
