@@ -127,6 +127,11 @@ pub trait Machine: Sized + 'static {
     /// Returns when [`Machine::expire`] must be called next, by the monotonic clock.
     fn next_deadline(&mut self) -> Option<Duration>;
 
+    /// Like [`Machine::next_deadline`], but only for timeouts whose time clients know, not for periodic work.
+    fn next_timeout(&self) -> Option<Duration> {
+        None
+    }
+
     fn expire(&mut self, now: Now, image: &ClusterImage) -> Decision<Self, ()>;
 
     /// Sets whether the next requests are refused if they would add state. A replay never is.

@@ -174,8 +174,9 @@ pub(crate) async fn active<M: Coordinated>(
     index: i32,
 ) -> Result<Rc<Running<M>>, ErrorCode> {
     let coordinators = M::coordinators(shard);
-    if let Some(Entry::Active(running)) = coordinators.entries.borrow().get(&index) {
-        return Ok(Rc::clone(running));
+    if let Some(running) = coordinators.get_active(index) {
+        running::apply_due_timeouts(shard, &running);
+        return Ok(running);
     }
     start::<M>(shard, index);
     let began = match coordinators.entries.borrow().get(&index) {
@@ -400,6 +401,13 @@ impl<M: Coordinated> Coordinators<M> {
         startup_image
             .as_ref()
             .map_or_else(|| shard.image(), Rc::clone)
+    }
+
+    fn get_active(&self, index: i32) -> Option<Rc<Running<M>>> {
+        match self.entries.borrow().get(&index)? {
+            Entry::Active(running) => Some(Rc::clone(running)),
+            Entry::Loading { .. } | Entry::Failed { .. } => None,
+        }
     }
 
     /// Returns the coordinators that are loaded and serving requests.

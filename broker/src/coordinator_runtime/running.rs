@@ -485,6 +485,19 @@ pub(super) fn now() -> Now {
     }
 }
 
+/// Applies the timeouts that are due, so that a request does not see a member whose session has expired. The timer
+/// task may be several milliseconds late.
+pub(super) fn apply_due_timeouts<M: Coordinated>(shard: &Rc<Shard>, running: &Rc<Running<M>>) {
+    let timeout = running.peek(M::next_timeout);
+    if timeout.is_some_and(|timeout| timeout <= clock::monotonic()) {
+        let image = shard.image();
+        let expired = running.write(shard, |machine, now| machine.expire(now, &image));
+        // The first poll makes the decision. The request need not wait until it is durable.
+        let (Poll::Ready(_) | Poll::Pending) =
+            std::pin::pin!(expired).poll(&mut Context::from_waker(Waker::noop()));
+    }
+}
+
 /// The timer task: calls [`Machine::expire`] at each deadline until the coordinator is unloaded.
 async fn run_timer<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
     while !running.is_unloaded.get() {

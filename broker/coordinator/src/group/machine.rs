@@ -49,6 +49,10 @@ impl Machine for Groups {
         Self::next_deadline(self)
     }
 
+    fn next_timeout(&self) -> Option<Duration> {
+        self.timers.next()
+    }
+
     fn expire(&mut self, now: Now, image: &ClusterImage) -> Decision<Self, ()> {
         self.expire(now, image)
     }
