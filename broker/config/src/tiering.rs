@@ -33,6 +33,7 @@ pub struct TieringSettings {
     pub copy_rate: u64,
     pub fetch_rate: u64,
     pub reads_max: u64,
+    pub fetch_wait: Duration,
     pub list_offsets_timeout: Duration,
     /// Whether a new replica starts after the last tiered offset instead of at the leader's local
     /// log start.
@@ -67,6 +68,7 @@ impl TieringSettings {
             copy_rate: read.u64("remote.log.manager.copy.max.bytes.per.second"),
             fetch_rate: read.u64("remote.log.manager.fetch.max.bytes.per.second"),
             reads_max: read.u64("remote.log.reader.max.pending.tasks"),
+            fetch_wait: read.duration("remote.fetch.max.wait.ms"),
             list_offsets_timeout: read.duration("remote.list.offsets.request.timeout.ms"),
             follows_last_tiered: read.bool("follower.fetch.last.tiered.offset.enable"),
         }

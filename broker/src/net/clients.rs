@@ -38,7 +38,7 @@ pub(crate) struct Clients {
     /// The responses that were complete when they were queued. Requests for further large ones wait for room.
     pub(crate) queued_responses: Rc<UnsentResponses>,
     /// The responses that are being sent, including those to fetches. No request waits for them.
-    pub(super) sending_responses: Rc<UnsentResponses>,
+    pub(crate) sending_responses: Rc<UnsentResponses>,
     /// The decoded requests of the APIs that list or describe.
     pub(super) descriptions: Semaphore,
     /// The offset commits behind which their connections read further requests.

@@ -91,6 +91,10 @@ impl UnsentResponses {
         self.bytes.get() > self.bytes_max
     }
 
+    pub(crate) fn free_bytes(&self) -> usize {
+        self.bytes_max.saturating_sub(self.bytes.get())
+    }
+
     /// Waits until another large response may be built.
     pub(crate) async fn room(&self) {
         self.changed.until(|| !self.is_full()).await;

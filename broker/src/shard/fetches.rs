@@ -22,6 +22,8 @@ pub(crate) struct Fetches {
     pub(crate) watches: Rc<Watches>,
     /// The memory of the fetches whose sessions the cache has no room for.
     pub(crate) uncached: Semaphore,
+    /// The memory for remote records that fetches have reserved until they respond. Nothing waits for it.
+    pub(crate) remote_records: Semaphore,
     pub(crate) changed_topics: RefCell<ChangedTopics>,
     /// Those of the previous image.
     acls: RefCell<AclsImage>,
@@ -37,6 +39,7 @@ impl Fetches {
             sessions: RefCell::new(sessions),
             watches: Rc::default(),
             uncached: Semaphore::new(limits.uncached_fetches()),
+            remote_records: Semaphore::new(limits.unsent_responses()),
             changed_topics: RefCell::default(),
             acls: RefCell::default(),
         }

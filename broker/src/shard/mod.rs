@@ -188,7 +188,7 @@ impl Shard {
             ring: parts.ring,
             pool: parts.pool,
             disks: Disks::new(&settings, parts.stores),
-            tiering: Default::default(),
+            tiering: Tiering::new(&settings),
             mailbox: parts.mailbox,
             append_order: Default::default(),
             long_work: Default::default(),

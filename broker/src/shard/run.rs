@@ -350,8 +350,8 @@ async fn sweep(shard: Rc<Shard>) {
     }
 }
 
-/// Checks the free disk space even when nothing is appended, because other processes use the disk too. Also frees
-/// remote fetch results that no consumer needs any more, and reports the limit on producers.
+/// Checks the free disk space even when nothing is appended, because other processes use the disk too. Also reports
+/// the limit on producers.
 async fn watch_space(shard: Rc<Shard>) {
     loop {
         disks::check_all(&shard);
@@ -362,7 +362,6 @@ async fn watch_space(shard: Rc<Shard>) {
         {
             shard.reached_limits.report("millrace.producers.max");
         }
-        shard.tiering.fetches.forget_old();
         runtime::tasks::sleep(SPACE_INTERVAL).await;
     }
 }

@@ -25,6 +25,7 @@ use crate::shard::Shard;
 use crate::shard::owners::{by_owner, query_owners};
 use crate::share::partition::SharePartition;
 use crate::share::session::Session;
+use crate::tiering::fetches;
 
 /// How long an acknowledgement may take to become durable before the member gets an error.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -48,6 +49,8 @@ pub(crate) struct FetchPass {
     pub(crate) acquire_limits: AcquireLimits,
     pub(crate) bytes: usize,
     pub(crate) bytes_max: usize,
+    /// After this time the pass skips records that are only in the remote tier.
+    pub(crate) remote_deadline: Duration,
     /// Wakes the fetch. Closed when the pass is over or the fetch no longer waits for it.
     pub(crate) wake: Sender<()>,
     deliveries: Deliveries,
@@ -106,6 +109,7 @@ impl Fetch {
             acquire_limits: self.acquire_limits.clone(),
             bytes: 0,
             bytes_max: self.bytes_max,
+            remote_deadline: fetches::deadline(shard),
             wake,
             deliveries: Deliveries::new(),
         };

@@ -153,7 +153,7 @@ impl SharePartition {
                 .await
             {
                 Ok(true) => {}
-                Ok(false) | Err(ErrorCode::OffsetOutOfRange) => break,
+                Ok(false) | Err(ErrorCode::OffsetOutOfRange | ErrorCode::RequestTimedOut) => break,
                 Err(_) if !acquisition.records.is_empty() => break,
                 Err(error) => return Err(error),
             }
@@ -187,7 +187,8 @@ impl SharePartition {
                 chunk
             }
             _ => {
-                ReadAhead::read(shard, &self.log, offset, isolation)
+                let deadline = fetch_pass.remote_deadline;
+                ReadAhead::read(shard, &self.log, offset, isolation, deadline)
                     .await?
                     .0
             }

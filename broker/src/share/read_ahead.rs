@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -11,7 +12,8 @@ use storage::log::LogSlice;
 
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
-use crate::tiering::{fetches, read};
+use crate::tiering::fetches::{self, RemoteRead};
+use crate::tiering::read;
 
 const CHUNK_BYTES: usize = 128 << 10;
 
@@ -25,16 +27,25 @@ pub(crate) struct ReadAhead {
 
 impl ReadAhead {
     /// Also returns a copy of the chunk.
+    ///
+    /// # Errors
+    /// Those of the read, or `REQUEST_TIMED_OUT` if the remote tier has no result by `remote_deadline`.
     pub(crate) async fn read(
         shard: &Rc<Shard>,
         log: &Partition,
         mut offset: i64,
         isolation: Isolation,
+        remote_deadline: Duration,
     ) -> Result<(Self, Bytes), ErrorCode> {
         let local = read_local(shard, log, offset, isolation).await;
         let (slice, (piece, aborted)) = if log.log().is_remote(offset) {
-            let (piece, aborted) =
-                read::remote_batches(shard, log.log(), offset, CHUNK_BYTES, isolation).await?;
+            let wanted = RemoteRead {
+                offset,
+                bytes_max: CHUNK_BYTES,
+                isolation,
+            };
+            let found = fetches::read(shard, log.log(), wanted, remote_deadline).await;
+            let (piece, aborted) = found.ok_or(ErrorCode::RequestTimedOut)??;
             (fetches::slice(&piece, piece.len(), true), (piece, aborted))
         } else {
             local?

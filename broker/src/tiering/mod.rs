@@ -2,7 +2,7 @@
 //!
 //! `records` consumes and produces `__remote_log_metadata`. `rounds` periodically runs `upkeep`, which copies
 //! segments and deletes those that `deletion` selects. `read` serves data that is only in the remote store, and `fetches`
-//! does so without delaying other partitions. `replica` bootstraps a new follower.
+//! limits how long fetches wait for it. `replica` bootstraps a new follower.
 
 mod deletion;
 pub(crate) mod fetches;
@@ -35,7 +35,6 @@ use crate::shard::Shard;
 const NICE: libc::c_int = 10;
 const SHARDS_PER_THREAD: usize = 2;
 
-#[derive(Default)]
 pub(crate) struct Tiering {
     /// Empty if tiered storage is disabled.
     remote: std::cell::OnceCell<Remote>,
@@ -59,6 +58,19 @@ pub(crate) struct Tiering {
 }
 
 impl Tiering {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            remote: std::cell::OnceCell::new(),
+            catalogs: RefCell::default(),
+            positions: RefCell::default(),
+            skipped: RefCell::default(),
+            deleted_topics: RefCell::default(),
+            attempts: RefCell::default(),
+            copied_until: RefCell::default(),
+            fetches: RemoteFetches::new(settings),
+        }
+    }
+
     fn remote(&self) -> anyhow::Result<&Remote> {
         self.remote
             .get()

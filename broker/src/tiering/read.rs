@@ -47,7 +47,7 @@ async fn link_at(shard: &Rc<Shard>, log: &Log, offset: i64) -> anyhow::Result<Li
     known().with_context(|| format!("there is no copy of offset {offset}; restore the objects, or delete the records up to the next one"))
 }
 
-pub(crate) async fn remote_batches(
+pub(super) async fn remote_batches(
     shard: &Rc<Shard>,
     log: &Log,
     offset: i64,

@@ -25,6 +25,7 @@ EARLIEST_LOCAL = -4
 TIERING = {
     "remote.log.storage.system.enable": True,
     "remote.log.manager.task.interval.ms": 100,
+    "remote.fetch.max.wait.ms": 30_000,
     "rlmm.config.remote.log.metadata.topic.num.partitions": 1,
 }
 IGNORED_SETTINGS = {

@@ -186,9 +186,22 @@ def test_list_offsets_timeout(cluster):
         assert seconds <= time.monotonic() - begun < default_seconds
 
 
+def test_remote_fetch_wait(cluster):
+    name = "remote.fetch.max.wait.ms"
+    [node] = cluster.start(settings=tiering(cluster) | {name: 100})
+    remote_topic(cluster, "t", sized(64 * KIB))
+    with node.connect() as connection:
+        for change, seconds, own_wait in (({FETCH_RATE: 1}, 0.1, TIMEOUT), ({name: 700}, 0.7, 0)):
+            alter_brokers(cluster, change)
+            begun = time.monotonic()
+            assert not connection.fetch("t", {0: 0}, max_wait_ms=int(own_wait * 1000))[0]["records"]
+            assert seconds <= time.monotonic() - begun < TIMEOUT / 2
+
+
 def test_pending_reads(cluster):
     limit = 9
-    [node] = cluster.start(settings=tiering(cluster) | {"remote.log.reader.max.pending.tasks": 2 * limit})
+    settings = {"remote.log.reader.max.pending.tasks": 2 * limit, "remote.fetch.max.wait.ms": 100}
+    [node] = cluster.start(settings=tiering(cluster) | settings)
     remote_topic(cluster, "t", *[sized(KIB)] * (limit + 2))
     alter_brokers(cluster, {FETCH_RATE: 1})
     with node.connect() as connection:

@@ -68,7 +68,7 @@ def test_a_lost_copy_is_made_again_and_a_bad_object_is_an_error_instead_of_a_gap
     obstacle = root / "tests"  # a file instead of the directory of every object
     obstacle.touch()
     settings = SETTINGS | {"rsm.config.storage.backend.class": "FileSystemStorage", "rsm.config.storage.root": root}
-    [node] = cluster.start(settings=settings)
+    [node] = cluster.start(settings=settings | {"remote.fetch.max.wait.ms": 30_000})
     admin.create_topic("t", configs=TIERED)
     with Ledger(cluster.bootstrap, "t") as ledger:
         ledger.write(RECORDS)

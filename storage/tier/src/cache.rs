@@ -18,7 +18,8 @@ use crate::spill::Spill;
 /// The segment id, the object's suffix, and the chunk's index within the object.
 pub(crate) type ChunkId = (Uuid, &'static str, usize);
 
-const CONCURRENT_LOADS_MAX: usize = 8;
+const CONCURRENT_DOWNLOADS_MAX: usize = 8;
+const CONCURRENT_DISK_READS_MAX: usize = 2;
 /// Bounds the scan for the oldest among small chunks. It never limits the memory for whole ones.
 const CHUNKS_MAX: usize = 2048;
 const REMEMBERED_MAX: usize = 50_000;
@@ -41,18 +42,20 @@ struct Memory {
 pub(crate) struct Cache {
     memory: Mutex<Memory>,
     memory_bytes: usize,
-    loading: Semaphore,
+    downloads: Semaphore,
+    /// Separate from `downloads`, so that a slow store delays no reader whose chunk is on the disk.
+    disk_reads: Semaphore,
     spill: Spill,
 }
 
 impl Cache {
     pub(crate) fn new(memory_bytes: usize, spill: Spill) -> Self {
+        let chunks = memory_bytes / CHUNK_BYTES;
         Self {
             memory: Mutex::default(),
             memory_bytes,
-            loading: Semaphore::new(
-                (memory_bytes / CHUNK_BYTES / 2).clamp(1, CONCURRENT_LOADS_MAX),
-            ),
+            downloads: Semaphore::new((chunks / 2).clamp(1, CONCURRENT_DOWNLOADS_MAX)),
+            disk_reads: Semaphore::new((chunks / 8).clamp(1, CONCURRENT_DISK_READS_MAX)),
             spill,
         }
     }
@@ -74,7 +77,7 @@ impl Cache {
             Arc::clone(&held.bytes)
         };
         let load = async || {
-            let _turn = self.loading.acquire().await?;
+            let _turn = self.permits_for(id).await.acquire().await?;
             while let Some((id, chunk)) = self.make_room().await {
                 self.spill.put(id, chunk).await;
             }
@@ -84,6 +87,15 @@ impl Cache {
             }
         };
         cell.get_or_try_init(load).await.cloned()
+    }
+
+    /// The permits to load a chunk that is not in memory.
+    async fn permits_for(&self, id: ChunkId) -> &Semaphore {
+        if self.spill.has(id).await {
+            &self.disk_reads
+        } else {
+            &self.downloads
+        }
     }
 
     /// Evicts the least recently used chunks until there is room. Stops early to return a chunk
@@ -116,9 +128,10 @@ impl Cache {
     }
 
     /// Whether a chunk is neither in memory nor being loaded, and no reader is waiting for a
-    /// download permit.
+    /// permit that it needs.
     pub(crate) async fn may_read_ahead(&self, id: ChunkId) -> bool {
-        self.loading.available_permits() > 0 && !self.memory.lock().await.held.contains_key(&id)
+        let has_permit = self.permits_for(id).await.available_permits() > 0;
+        has_permit && !self.memory.lock().await.held.contains_key(&id)
     }
 
     /// Evicts all chunks of a segment, because they may be corrupt.

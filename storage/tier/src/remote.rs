@@ -29,6 +29,7 @@ use crate::{backend, layout, snapshot};
 
 /// One concurrent upload is allowed for each this many bytes of `memory_bytes`.
 const BYTES_FOR_A_COPY: usize = 32 << 20;
+const CONCURRENT_SEARCHES_MAX: usize = 16;
 
 #[derive(Debug)]
 pub struct RemoteOptions {
@@ -47,6 +48,8 @@ pub(crate) struct Bucket {
     prefix: String,
     pub(crate) cache: Cache,
     pub(crate) copying: Semaphore,
+    /// A search outlasts a request that times out. Without a limit, retries would queue ahead of every download.
+    searching: Arc<Semaphore>,
     pub(crate) uploads: TransferThrottle,
     pub(crate) downloads: TransferThrottle,
 }
@@ -97,6 +100,7 @@ impl Remote {
             prefix: settings.get("key.prefix").cloned().unwrap_or_default(),
             cache: Cache::new(options.memory_bytes, spill),
             copying: Semaphore::new(options.memory_bytes.div_ceil(BYTES_FOR_A_COPY)),
+            searching: Arc::new(Semaphore::new(CONCURRENT_SEARCHES_MAX)),
             uploads: TransferThrottle::unlimited(),
             downloads: TransferThrottle::unlimited(),
         };
@@ -207,7 +211,9 @@ impl Remote {
         decompressed_bytes_max: usize,
     ) -> Result<Option<TimestampOffset>> {
         let offsets = link.offsets.clone();
+        let permit = Arc::clone(&self.bucket.searching).acquire_owned().await?;
         self.run(&link.segment, async move |bucket, segment| {
+            let _permit = permit;
             bucket
                 .search(&segment, offsets, timestamp, decompressed_bytes_max)
                 .await

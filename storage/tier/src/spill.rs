@@ -45,6 +45,10 @@ impl Spill {
         })
     }
 
+    pub(crate) async fn has(&self, id: ChunkId) -> bool {
+        self.contents.lock().await.slots.contains_key(&id)
+    }
+
     /// The checksum detects a slot that has not been written yet or has been overwritten.
     pub(crate) async fn get(&self, id: ChunkId) -> Option<Bytes> {
         let slot = *self.contents.lock().await.slots.get(&id)?;

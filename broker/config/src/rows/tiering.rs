@@ -86,8 +86,8 @@ Int "remote.log.manager.fetch.quota.window.num" = "11", ONE, ReadOnly, PACED,
     "Number of sample windows for the remote fetch quota.";
 Int "remote.log.manager.fetch.quota.window.size.seconds" = "1", ONE, ReadOnly, PACED,
     "Length of a sample window for the remote fetch quota.";
-Int "remote.fetch.max.wait.ms" = "500", ONE, ClusterWide, Treatment::Ignored("a fetch waits for as long as the client requests"),
-    "How long a fetch waits for remote storage.";
+Int "remote.fetch.max.wait.ms" = "500", ONE, ClusterWide, HONOURED,
+    "How long a fetch waits for its reads from remote storage, regardless of its own maximum wait.";
 Long "remote.list.offsets.request.timeout.ms" = "30000", ONE, ClusterWide, HONOURED,
     "Timeout of a ListOffsets lookup by timestamp in remote storage.";
 }

@@ -1,5 +1,5 @@
 //! Collects the records of one fetch: reads the partitions that are due, waits for `min_bytes`, and then reads from
-//! the disk what fits into `max_bytes`. Shell.
+//! the remote tier and the disk what fits into `max_bytes`. Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,10 +14,12 @@ use super::budget::{Budget, Limit};
 use super::found::Found;
 use super::partitions::Target;
 use super::read::{self, FetchParams, PartitionRead, Pass, ReadResult, Records};
+use super::remote::{self, Allowance, RemoteLimits};
 use super::session::Session;
 use crate::net::connection::Connection;
 use crate::shard::Shard;
 use crate::shard::owners::on_owners;
+use crate::tiering::fetches::{self, READ_BYTES_MAX};
 
 /// The limits of a fetch.
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +38,11 @@ pub(super) struct DelayedFetch<'a> {
     pub(super) found: Found,
 }
 
+/// What a partition is expected to return from the remote tier at most.
+fn remote_bytes_max(result: &ReadResult) -> usize {
+    result.params.bytes_limit().min(READ_BYTES_MAX)
+}
+
 impl DelayedFetch<'_> {
     /// Reads until there is enough data, a partition fails, the deadline passes, or the fetch must end.
     pub(super) async fn collect(&mut self, due: Vec<usize>) {
@@ -47,10 +54,17 @@ impl DelayedFetch<'_> {
             }
             let is_over = self.must_end() || clock::monotonic() >= self.limits.deadline;
             if is_over || self.is_enough() {
-                let is_on_disk =
-                    |result: &ReadResult| matches!(result.records, Ok(Records::OnDisk(_)));
-                if !self.found.iter().any(is_on_disk) {
+                let is_unread = |result: &ReadResult| {
+                    matches!(
+                        result.records,
+                        Ok(Records::OnDisk(_) | Records::InRemoteTier)
+                    )
+                };
+                if !self.found.iter().any(is_unread) {
                     return;
+                }
+                if self.found.iter().any(ReadResult::is_remote) {
+                    return Box::pin(self.read_from_both_tiers()).await;
                 }
                 Box::pin(self.read_from_disk()).await;
                 // The sizes on the disk were estimates.
@@ -133,6 +147,78 @@ impl DelayedFetch<'_> {
         partitions.sort(slots);
     }
 
+    /// Reads from the remote tier, and then from the disk, which so gets the room that late remote reads leave.
+    async fn read_from_both_tiers(&mut self) {
+        let shard = &self.connection.shard;
+        let remote = self.found.iter().filter(|result| result.is_remote());
+        let wanted: usize = remote.map(remote_bytes_max).sum();
+        let allowance = Allowance::reserve(shard, wanted.min(self.limits.bytes_max));
+        let mut limits = RemoteLimits {
+            bytes_max: allowance.bytes,
+            deadline: fetches::deadline(shard),
+        };
+        // Partitions may return less than their shares, which leaves room for further ones.
+        while clock::monotonic() < limits.deadline && !shard.stop.is_requested() {
+            let is_first_round = limits.bytes_max == allowance.bytes;
+            let grants = self.remote_grants(limits.bytes_max, is_first_round);
+            let bytes_before = self.bytes();
+            self.read_remote(grants, limits).await;
+            let added = self.bytes() - bytes_before;
+            if added == 0 {
+                break;
+            }
+            limits.bytes_max = limits.bytes_max.saturating_sub(added);
+        }
+        self.read_from_disk().await;
+    }
+
+    fn bytes(&self) -> usize {
+        self.found.iter().map(ReadResult::bytes).sum()
+    }
+
+    /// Selects the remote partitions that fit into the response and into `memory_bytes`. In the first round, one is
+    /// selected however little memory there is.
+    fn remote_grants(
+        &self,
+        mut memory_bytes: usize,
+        is_first_round: bool,
+    ) -> Vec<(usize, Option<Limit>)> {
+        let mut budget = Budget::new(self.limits.bytes_max);
+        let mut grants = Vec::new();
+        for result in self.found.iter() {
+            let partition_max = result.params.bytes_limit();
+            if let Ok(Records::OnDisk(on_disk)) = result.records {
+                budget.grant(on_disk.bytes, partition_max);
+            } else if !result.is_remote() {
+                budget.admit(result.bytes(), partition_max);
+            } else if let Some(limit) = budget.grant(partition_max, partition_max) {
+                let bytes = remote_bytes_max(result);
+                if bytes > memory_bytes && !(is_first_round && grants.is_empty()) {
+                    break;
+                }
+                memory_bytes = memory_bytes.saturating_sub(bytes);
+                grants.push((result.read.slot, Some(limit)));
+            }
+        }
+        grants
+    }
+
+    async fn read_remote(&mut self, grants: Vec<(usize, Option<Limit>)>, limits: RemoteLimits) {
+        let shard = &self.connection.shard;
+        let version = shard.moves.version();
+        let by_owner = self.begin_reads(grants.into_iter());
+        let session = Arc::clone(&self.session.inbox.shared);
+        let params = self.params;
+        let read_here = move |owner: Rc<Shard>, reads| {
+            let all_watches = &owner.fetches.watches;
+            let watches = all_watches.of_session(owner.index, session, params);
+            remote::read_here(owner, watches, reads, limits)
+        };
+        let results = on_owners(shard, by_owner, read_here).await;
+        let failed = self.add_results(results);
+        self.read_moved(failed, version, Pass::Again).await;
+    }
+
     /// Reads from the disk what fits into the response. Goes on to further partitions only if that yields nothing.
     async fn read_from_disk(&mut self) {
         loop {
@@ -193,15 +279,15 @@ impl DelayedFetch<'_> {
         }
     }
 
-    /// Makes one call to each owner. Returns the slots that have failed as they would on a former owner.
+    /// Makes one call to each owner. Returns the slots that may have moved.
     async fn read_on_owners(
         &mut self,
         slots: impl Iterator<Item = (usize, Option<Limit>)>,
         pass: Pass,
     ) -> Vec<usize> {
-        let (by_owner, mut failed) = (self.begin_reads(slots), Vec::new());
+        let by_owner = self.begin_reads(slots);
         if by_owner.is_empty() {
-            return failed;
+            return Vec::new();
         }
         let session = Arc::clone(&self.session.inbox.shared);
         let (params, bytes_max) = (self.params, self.limits.bytes_max);
@@ -213,6 +299,13 @@ impl DelayedFetch<'_> {
             read::read_here(owner, watches, reads, bytes_max, pass)
         };
         let results = on_owners(&self.connection.shard, by_owner, read_here).await;
+        self.add_results(results)
+    }
+
+    /// Returns the slots that have failed as they would on a former owner.
+    #[inline]
+    fn add_results(&mut self, results: Vec<ReadResult>) -> Vec<usize> {
+        let mut failed = Vec::new();
         let partitions = self.session.partitions.borrow();
         for result in &results {
             if matches!(

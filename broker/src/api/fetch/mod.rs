@@ -3,7 +3,8 @@
 //! This is the third step of the fetch path. A fetch belongs to a `session`, which knows which of its `partitions` have
 //! changed. Only those are `read`, in one hop to each of their owners. Every read leaves one of the owner's `watches`,
 //! which lasts beyond the fetch. A fetch that has less than `min_bytes` is `delayed` until owners `push` changes to the
-//! session's `inbox`, or `max_wait_ms` passes. The disk is read last, within the `budget` of the `response`.
+//! session's `inbox`, or `max_wait_ms` passes. The `remote` tier and the disk are read last, within the `budget` of the
+//! `response`.
 
 mod budget;
 pub(crate) mod changed_topics;
@@ -14,6 +15,7 @@ mod partitions;
 pub(crate) mod push;
 mod read;
 mod records;
+mod remote;
 mod response;
 pub(crate) mod session;
 pub(crate) mod watches;

@@ -81,8 +81,8 @@ pub(super) struct Entry {
     pub(super) key: PartitionKey,
     pub(super) params: PartitionFetch,
     pub(super) target: Result<Target, ErrorCode>,
-    /// Its place in the serving order. One that returned records moves to the end, so that a small `max_bytes` starves
-    /// none.
+    /// Its place in the serving order. One that returned records or could not be read moves to the end, so that a small
+    /// `max_bytes` starves none.
     pub(super) position: u64,
     /// The offsets that the client knows.
     pub(super) sent: Bounds,
@@ -282,7 +282,7 @@ impl SessionPartitions {
         }
     }
 
-    fn move_to_end(&mut self, slot: usize) -> u64 {
+    pub(super) fn move_to_end(&mut self, slot: usize) -> u64 {
         self.sequence += 1;
         self.entries[slot].position = self.sequence;
         self.sequence

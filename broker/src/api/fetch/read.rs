@@ -59,7 +59,7 @@ pub(super) struct PartitionRead {
     pub(super) id: ReadId,
     pub(super) partition: PartitionId,
     pub(super) params: PartitionFetch,
-    /// Its share of the response in [`Pass::Disk`].
+    /// Its share of the response, for a read from the disk or the remote tier.
     pub(super) grant: Option<Limit>,
 }
 
@@ -99,6 +99,18 @@ impl ReadResult {
         )
     }
 
+    pub(super) fn is_remote(&self) -> bool {
+        matches!(self.records, Ok(Records::InRemoteTier))
+    }
+
+    /// Whether the partition's records could not be read from the disk or the remote tier.
+    pub(super) fn is_unreadable(&self) -> bool {
+        matches!(
+            self.records,
+            Err(ErrorCode::KafkaStorageError | ErrorCode::CorruptMessage)
+        )
+    }
+
     fn slice(&self) -> Option<&LogSlice> {
         match &self.records {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => Some(slice),
@@ -115,6 +127,7 @@ impl ReadResult {
     pub(super) fn available_bytes(&self, isolation: Isolation) -> usize {
         let full = self.params.bytes_limit().max(1);
         match (&self.records, self.slice()) {
+            (Ok(Records::InRemoteTier), _) => full,
             (Ok(Records::OnDisk(on_disk)), _) if on_disk.has_more => full,
             (Ok(Records::OnDisk(on_disk)), _) => on_disk.bytes.clamp(1, full),
             (_, Some(slice)) if slice.is_empty() => 0,
@@ -163,8 +176,8 @@ pub(super) enum Records {
     PreferredReplica(i32),
     /// The records are on the disk, and are read when the response has room for them.
     OnDisk(OnDisk),
-    /// The records are still being read from remote storage.
-    RemotePending,
+    /// The records are only in the remote tier, and are read when the response has room for them.
+    InRemoteTier,
 }
 
 /// Reads the partitions of one shard. Runs on that shard, and claims their watches before it returns the future, so

@@ -1,4 +1,4 @@
-//! Finds what one partition returns to a consumer or a follower: in memory, or else in its files or the remote tier. Shell.
+//! Finds what one partition returns to a consumer or a follower: in memory, or else in its files. Shell.
 
 use std::rc::Rc;
 
@@ -12,7 +12,6 @@ use crate::maintenance::tombstones;
 use crate::partition::{Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::shard::Shard;
-use crate::tiering::fetches;
 
 /// The read of a replica that may serve it.
 pub(super) struct Reading<'a> {
@@ -116,7 +115,11 @@ impl<'a> Reading<'a> {
         let mut found = self.read_local().await;
         // Checked after the read, because the local segment may have been deleted meanwhile.
         if self.partition.log().is_remote(self.offset()) {
-            found = self.read_remote();
+            found = if self.params.isolation == Isolation::LogEnd {
+                Err(ErrorCode::OffsetMovedToTieredStorage)
+            } else {
+                Ok(Records::InRemoteTier)
+            };
         }
         let Some(follower) = self.params.follower else {
             return found;
@@ -168,29 +171,6 @@ impl<'a> Reading<'a> {
             }
         };
         Ok(records)
-    }
-
-    fn read_remote(&self) -> Result<Records, ErrorCode> {
-        let (isolation, bytes_max) = (self.params.isolation, self.read.params.bytes_limit());
-        if isolation == Isolation::LogEnd {
-            return Err(ErrorCode::OffsetMovedToTieredStorage);
-        }
-        let Some(piece) = fetches::poll(
-            self.shard,
-            self.partition.log(),
-            self.offset(),
-            bytes_max,
-            isolation,
-        ) else {
-            return Ok(Records::RemotePending);
-        };
-        let (batches, aborted) = piece?;
-        let slice = fetches::slice(&batches, self.limit.bytes, self.limit.min_one_batch);
-        Ok(if isolation == Isolation::ReadCommitted {
-            Records::Committed(slice, aborted)
-        } else {
-            Records::Slice(slice)
-        })
     }
 
     /// Records the position of a follower, unless it must replicate the partition again.

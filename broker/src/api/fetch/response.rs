@@ -73,6 +73,10 @@ pub(super) fn respond(
             has_failed: result.has_failed(),
             idle_offset: result.idle_offset,
         };
+        if report.has_failed && result.is_unreadable() {
+            // Otherwise it would take the first share of `max_bytes` in every fetch, and never use it.
+            partitions.move_to_end(result.read.slot);
+        }
         if partitions.record(result.read, report) || is_full {
             builder.push_result(partitions.get(result.read.slot), result);
         }
@@ -193,7 +197,7 @@ fn outcome(
                 outcome.aborted_transactions = Some(to_wire_format(aborted));
             }
         }
-        Ok(Records::OnDisk(_) | Records::RemotePending) => {}
+        Ok(Records::OnDisk(_) | Records::InRemoteTier) => {}
         Ok(Records::Diverging(end)) => outcome.diverging_epoch = Some(*end),
         Ok(Records::PreferredReplica(replica)) => outcome.preferred_read_replica = *replica,
         Err(error) => {

@@ -11,6 +11,7 @@ use protocol::records::{BatchError, CompressionError, CopyLimits, KeyAndValue, c
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::share::read_ahead::ReadAhead;
+use crate::tiering::fetches;
 
 /// The records were delivered already, so their transactions no longer matter.
 const ISOLATION: Isolation = Isolation::ReadUncommitted;
@@ -72,7 +73,7 @@ async fn read(
         // A new leader's high watermark may be behind the former leader's.
         return Err(ErrorCode::OffsetNotAvailable);
     }
-    match ReadAhead::read(shard, log, offset, ISOLATION).await {
+    match ReadAhead::read(shard, log, offset, ISOLATION, fetches::deadline(shard)).await {
         Err(ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage) => Ok(None),
         result => result.map(Some),
     }
