@@ -16,7 +16,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// `REQUEST_TIMED_OUT` once `has_timed_out` returns true for the elapsed time, `NOT_LEADER_OR_FOLLOWER`
-/// when the leader epoch has ended, or the error of an offline log.
+/// when this broker has become a follower, or the error of an offline log.
 pub(super) async fn wait_for_commit(
     shard: &Shard,
     partition: &Partition,

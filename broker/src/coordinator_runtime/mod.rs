@@ -265,7 +265,7 @@ fn epoch_led_here<M: Coordinated>(shard: &Shard, index: i32) -> Option<i32> {
 enum Loaded<M: Machine> {
     Active(Rc<Running<M>>),
     Failed,
-    /// Another broker coordinates this partition now, or this one in another epoch.
+    /// Another broker coordinates this partition now, or may have done so during the load.
     NotLeader,
 }
 
@@ -297,7 +297,7 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
     }
 }
 
-/// Loads and starts the coordinator. Returns `None` if the leader epoch ended during the load.
+/// Loads and starts the coordinator. Returns `None` if another broker may have led during the load.
 async fn load_log<M: Coordinated>(
     shard: &Rc<Shard>,
     index: i32,
@@ -306,8 +306,8 @@ async fn load_log<M: Coordinated>(
     let epoch = partition.leader_epoch();
     let begun = clock::monotonic();
     let loaded = load::load::<M>(shard, &partition).await;
-    let is_same_leadership = partition.is_led_here() && partition.leader_epoch() == epoch;
-    if !is_same_leadership || epoch_led_here::<M>(shard, index) != Some(epoch) {
+    let is_current = epoch_led_here::<M>(shard, index) == Some(partition.leader_epoch());
+    if !is_current || !partition.is_only_leader_since(epoch) {
         return Ok(None);
     }
     let machine = loaded?;
@@ -468,13 +468,13 @@ impl<M: Coordinated> Coordinators<M> {
         }
     }
 
-    /// Handles a change of a partition's metadata. The coordinator is unloaded when the leader
-    /// epoch changes, even if this broker is still the leader, because another broker may have led
-    /// the partition in between. A failed load is retried immediately.
+    /// Handles a change of a partition's metadata. The coordinator is unloaded when another broker
+    /// leads, and when the image skips a leader epoch, in which another one may have led. A failed
+    /// load is retried immediately.
     fn leader_changed(&self, shard: &Rc<Shard>, index: i32) {
         let epoch = epoch_led_here::<M>(shard, index);
         let ends = match self.entries.borrow().get(&index) {
-            Some(Entry::Active(running)) => epoch != Some(running.epoch),
+            Some(Entry::Active(running)) => !epoch.is_some_and(|epoch| running.continues_in(epoch)),
             Some(Entry::Failed { .. }) => {
                 if let Some(topic) = shard.image().topic(M::TOPIC) {
                     shard

@@ -5,7 +5,7 @@
 //!
 //! A write that the replicas do not commit in time fails for its request only. Its records stay in
 //! the log and in the state, and its effects follow when they are committed. A coordinator is
-//! unloaded when its leader epoch ends or an append fails.
+//! unloaded when another broker may have led its partition, or when an append fails.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -43,12 +43,12 @@ const UNAVAILABLE: ErrorCode = ErrorCode::NotCoordinator;
 /// Kafka's error for a write that is not replicated in time; clients retry.
 pub(crate) const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
 
-/// A coordinator that is loaded and serves requests for one leader epoch of its partition.
+/// A coordinator that is loaded and serves requests for as long as no other broker leads its partition.
 pub(crate) struct Running<M: Machine> {
     index: i32,
     pub(crate) partition: Rc<Partition>,
-    /// The coordinator epoch: the partition's leader epoch when the log was loaded. The coordinator
-    /// never appends in another epoch.
+    /// The coordinator epoch: the partition's leader epoch when the log was loaded. It stays
+    /// when this broker begins further epochs, because the next coordinator's is higher anyway.
     pub(crate) epoch: i32,
     machine: RefCell<M>,
     /// Set when the coordinator is unloaded.
@@ -96,6 +96,13 @@ impl<M: Coordinated> Running<M> {
     /// False once it is unloaded; its tasks check this before every attempt.
     pub(crate) fn is_loaded(&self) -> bool {
         !self.is_unloaded.get()
+    }
+
+    /// Whether it goes on when the metadata names this broker as the leader in `epoch`. The partition
+    /// may not have applied that epoch yet.
+    pub(super) fn continues_in(&self, epoch: i32) -> bool {
+        let is_consecutive = epoch <= self.partition.leader_epoch().saturating_add(1);
+        is_consecutive && self.partition.is_only_leader_since(self.epoch)
     }
 
     /// Runs `decide`, and returns its response once its records are durable. A decision without
@@ -432,7 +439,7 @@ impl<M: Coordinated> Running<M> {
 
     /// Returns the offset after the batches.
     fn append_now(&self, batches: &[Bytes], wall_ms: i64) -> Result<i64, ErrorCode> {
-        if self.is_unloaded.get() || self.partition.leader_epoch() != self.epoch {
+        if self.is_unloaded.get() || !self.partition.is_only_leader_since(self.epoch) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let last = append_all(&self.partition, batches, wall_ms);

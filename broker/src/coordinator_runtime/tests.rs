@@ -230,7 +230,7 @@ fn a_coordinator_is_reloaded_after_a_failed_write_without_a_request() {
 }
 
 #[test]
-fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
+fn a_coordinator_is_loaded_again_only_when_another_broker_may_have_led() {
     let image = cluster_with(Transactions::TOPIC, 1, 1);
     with_coordinator::<Transactions, _>(async |shard, _| {
         shard.apply_image(
@@ -239,21 +239,29 @@ fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
             &ImageChange::default(),
         );
         let first = loaded::<Transactions>(&shard).await;
-        // two elections in one image: another broker may have written in between
         let elected = MetadataRecord::PartitionChange(PartitionChangeRecord {
             topic_id: image.topic(Transactions::TOPIC).unwrap().id,
             partition_id: 0,
             leader: 1,
             ..Default::default()
         });
-        let image = Arc::new(fixtures::apply(&image, &[elected.clone(), elected]));
-        let change = ImageChange {
-            partitions_changed: vec![(Arc::clone(image.topic(Transactions::TOPIC).unwrap()), 0)],
-            ..Default::default()
+        let elect = |times| {
+            let records = vec![elected.clone(); times];
+            let image = Arc::new(fixtures::apply(&shard.image(), &records));
+            let topic = Arc::clone(image.topic(Transactions::TOPIC).unwrap());
+            let change = ImageChange {
+                partitions_changed: vec![(topic, 0)],
+                ..Default::default()
+            };
+            shard.apply_image(image, Placement::new(1), &change);
         };
-        shard.apply_image(image, Placement::new(1), &change);
+        elect(1);
+        elect(1);
+        assert!(first.is_loaded());
+        // With two elections in one image, another broker may have written in between.
+        elect(2);
         assert!(!first.is_loaded());
-        assert_eq!(loaded::<Transactions>(&shard).await.epoch, first.epoch + 2);
+        assert_eq!(loaded::<Transactions>(&shard).await.epoch, first.epoch + 4);
         Transactions::coordinators(&shard).end_all(&shard);
     });
 }

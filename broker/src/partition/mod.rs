@@ -7,6 +7,7 @@ pub(crate) mod config;
 mod conflicts;
 pub(crate) mod followers;
 mod known_open;
+mod leader_period;
 mod pending;
 mod role;
 mod state;

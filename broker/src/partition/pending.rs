@@ -99,16 +99,13 @@ impl PendingAppends {
 }
 
 impl PendingAppend {
-    /// Only the leader that appended records acknowledges them.
     fn is_acknowledged(&self, needs_commit: bool) -> bool {
         let partition = &self.partition;
-        let reached = if needs_commit {
+        let watermark = if needs_commit {
             partition.high_watermark()
         } else {
             partition.log.durable()
         };
-        reached.get() >= self.end
-            && partition.is_led_here()
-            && partition.leader_epoch() == self.leader_epoch
+        partition.has_reached(watermark, self.end, self.leader_epoch)
     }
 }

@@ -15,6 +15,7 @@ use runtime::tasks::{self, Elapsed};
 use runtime::watermark::Watermark;
 
 use super::followers::{FollowerFetch, Followers, Isr, LeaderSnapshot};
+use super::leader_period::LeaderPeriod;
 use super::{Access, Partition, ReplicaState};
 
 /// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
@@ -24,7 +25,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(super) struct ReplicaRole {
     leader_epoch: Cell<i32>,
-    is_leader: Cell<bool>,
+    period: Cell<LeaderPeriod>,
     /// According to the metadata.
     is_in_isr: Cell<bool>,
     /// Another shard has the replica now. The role stays as it was, so that what was committed here is acknowledged.
@@ -43,7 +44,7 @@ impl ReplicaRole {
     pub(super) fn alone(leader_epoch: i32) -> Self {
         Self {
             leader_epoch: Cell::new(leader_epoch),
-            is_leader: Cell::new(true),
+            period: Cell::new(LeaderPeriod::new(leader_epoch)),
             is_in_isr: Cell::new(true),
             has_moved: Cell::new(false),
             followers: RefCell::default(),
@@ -58,10 +59,6 @@ impl ReplicaRole {
 
     pub(super) fn has_moved(&self) -> bool {
         self.has_moved.get()
-    }
-
-    fn is_leader_in(&self, epoch: i32) -> bool {
-        self.is_leader.get() && self.leader_epoch.get() == epoch
     }
 }
 
@@ -83,7 +80,20 @@ pub(crate) struct CommitRules<'a> {
 impl Partition {
     /// Whether this broker leads the partition.
     pub(crate) fn is_led_here(&self) -> bool {
-        self.role.is_leader.get()
+        self.role.period.get().is_current()
+    }
+
+    /// Whether this broker leads the partition, and no other broker can have led it since `epoch`. State that only the
+    /// leader keeps, such as that of a coordinator, is valid for so long.
+    pub(crate) fn is_only_leader_since(&self, epoch: i32) -> bool {
+        self.role.period.get().is_exclusive_since(epoch)
+    }
+
+    /// Whether the records before `end`, which this broker appended in `epoch`, have reached one of the log's watermarks.
+    #[inline]
+    pub(super) fn has_reached(&self, watermark: &Watermark, end: i64, epoch: i32) -> bool {
+        let period = self.role.period.get();
+        period.acknowledges(end, epoch, watermark.get())
     }
 
     pub(super) fn has_followers(&self) -> bool {
@@ -131,7 +141,7 @@ impl Partition {
     }
 
     fn become_leader(&self, assignment: &PartitionImage, node_id: i32, lag_max: Duration) {
-        let is_new_leader = !self.role.is_leader_in(assignment.leader_epoch);
+        let is_new_epoch = !self.is_led_here() || self.leader_epoch() != assignment.leader_epoch;
         let mut followers = self.role.followers.borrow_mut();
         if assignment.replicas.len() <= 1 {
             *followers = None;
@@ -143,7 +153,7 @@ impl Partition {
             };
             let at = self.snapshot();
             match &mut *followers {
-                Some(followers) if !is_new_leader => {
+                Some(followers) if !is_new_epoch => {
                     let before = followers.isr().partition_epoch;
                     followers.apply_metadata(&assignment.replicas, isr, at.now);
                     assert!(
@@ -160,8 +170,10 @@ impl Partition {
             }
         }
         drop(followers);
-        if is_new_leader {
-            self.begin_leader_epoch(assignment.leader_epoch, true);
+        if is_new_epoch {
+            let period = self.role.period.get();
+            let period = period.leading(self.leader_epoch(), assignment.leader_epoch);
+            self.begin_leader_epoch(assignment.leader_epoch, period);
         }
     }
 
@@ -170,7 +182,9 @@ impl Partition {
             // from now on, the high watermark comes from the leader
             self.log.set_replicated(self.high_watermark().get());
             *self.role.followers.borrow_mut() = None;
-            self.begin_leader_epoch(leader_epoch, false);
+            let period = self.role.period.get();
+            let ended = period.following(self.high_watermark().get());
+            self.begin_leader_epoch(leader_epoch, ended);
         }
     }
 
@@ -192,6 +206,8 @@ impl Partition {
         }
         self.log.set_leader_epoch(leadership.leader_epoch);
         self.role.leader_epoch.set(leadership.leader_epoch);
+        let period = LeaderPeriod::new(leadership.leader_epoch);
+        self.role.period.set(period);
         self.role.followers.replace(leadership.followers);
     }
 
@@ -208,16 +224,16 @@ impl Partition {
         self.log.watchers().interrupt();
     }
 
-    fn begin_leader_epoch(&self, leader_epoch: i32, is_leader: bool) {
+    fn begin_leader_epoch(&self, leader_epoch: i32, period: LeaderPeriod) {
         assert!(
             leader_epoch >= self.role.leader_epoch.get(),
             "leader epochs never fall"
         );
         self.role.leader_epoch.set(leader_epoch);
-        self.role.is_leader.set(is_leader);
+        self.role.period.set(period);
         self.log.set_leader_epoch(leader_epoch);
         self.role.changed.notify();
-        // pending waits belong to the previous epoch
+        // Pending waits end if this broker is no longer the leader.
         self.log.durable().wake_all();
         self.high_watermark().wake_all();
     }
@@ -262,7 +278,7 @@ impl Partition {
     /// Waits until the records before `end`, which this leader appended in `epoch`, are committed.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` if another epoch begins, `REQUEST_TIMED_OUT` if the followers take longer than `timeout`,
+    /// `NOT_LEADER_OR_FOLLOWER` if it becomes a follower, `REQUEST_TIMED_OUT` if the followers take longer than `timeout`,
     /// or the error of an offline log. The records may still be committed later.
     pub(crate) async fn committed(
         &self,
@@ -278,7 +294,7 @@ impl Partition {
         waited.unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
-    /// Waits until one of the log's watermarks reaches `end`, or the leader epoch ends.
+    /// Waits until one of the log's watermarks reaches `end`, or this broker has become a follower since `epoch`.
     pub(crate) async fn wait_for_watermark(
         &self,
         watermark: &Watermark,
@@ -286,21 +302,19 @@ impl Partition {
         epoch: i32,
     ) -> Result<(), ErrorCode> {
         let mut reached = pin!(watermark.wait_for(end));
-        poll_fn(|context| {
-            if self.role.is_leader_in(epoch) {
+        let waited = poll_fn(|context| {
+            if self.role.period.get().has_lasted_since(epoch) {
                 reached.as_mut().poll(context)
             } else {
                 Poll::Ready(Ok(()))
             }
         })
-        .await
-        .map_err(|_| self.offline_error())?;
-        let is_still_leader = self.role.is_leader_in(epoch);
-        if is_still_leader {
-            Ok(())
-        } else {
-            Err(ErrorCode::NotLeaderOrFollower)
+        .await;
+        if self.has_reached(watermark, end, epoch) {
+            return Ok(());
         }
+        waited.map_err(|_| self.offline_error())?;
+        Err(ErrorCode::NotLeaderOrFollower)
     }
 
     /// A follower has fetched: see [`Followers::fetched`].

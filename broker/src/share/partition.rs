@@ -44,6 +44,7 @@ const CHUNKS_MAX: usize = 64;
 pub(crate) struct SharePartition {
     key: ShareKey,
     log: Rc<Partition>,
+    /// The epoch in which it was opened. The share coordinator fences it once another leader has read the state.
     leader_epoch: i32,
     /// `None` until the state is loaded.
     state_epoch: Cell<Option<i32>>,
@@ -288,13 +289,9 @@ impl SharePartition {
         next.filter(|next| *next < self.log.readable_end(self.isolation()).get())
     }
 
-    /// Closes the share partition if its log was deleted, or its leader or leader epoch has
-    /// changed.
+    /// Closes the share partition if its log was deleted, or another broker may have led it.
     fn check(&self, shard: &Shard) -> Result<(), ErrorCode> {
-        if !self.log.is_led_here()
-            || self.log.leader_epoch() != self.leader_epoch
-            || self.log.log().is_deleted()
-        {
+        if !self.log.is_only_leader_since(self.leader_epoch) || self.log.log().is_deleted() {
             self.close(shard, ErrorCode::NotLeaderOrFollower);
         }
         self.closed_with.get().map_or(Ok(()), Err)
