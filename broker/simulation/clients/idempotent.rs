@@ -74,10 +74,15 @@ impl Client {
     }
 }
 
-/// Writes records until the faults are over. A partition accepts any first sequence from a producer that it does not know.
+/// Writes records until the faults are over. A partition that has records accepts any first sequence from a producer
+/// that it does not know, so another producer id writes the first batch.
 pub(crate) async fn run(client: Rc<Client>, first_sequence: i32) {
     client.context.env.checker.expect_exact(client.writer);
     let producer = client.producer_id().await;
+    let first_writer = match first_sequence {
+        0 => producer,
+        _ => client.producer_id().await,
+    };
     let mut sequences: BTreeMap<PartitionId, i32> = BTreeMap::new();
     while !client.context.is_over.get() {
         client.idle().await;
@@ -87,16 +92,22 @@ pub(crate) async fn run(client: Rc<Client>, first_sequence: i32) {
             continue;
         };
         let values = client.next_values(client.draw((1, 4)));
-        let sequence = sequences.entry(id).or_insert(first_sequence);
+        let is_first = !sequences.contains_key(&id);
+        let sequence = sequences.entry(id).or_insert(0);
+        let writer = if is_first { first_writer } else { producer };
         let options = BatchOptions {
-            producer_id: producer.id,
-            producer_epoch: producer.epoch,
+            producer_id: writer.id,
+            producer_epoch: writer.epoch,
             base_sequence: *sequence,
             ..BatchOptions::default()
         };
         let records = batch(options, &values);
         let (next, has_wrapped) = sequence.overflowing_add(i32::try_from(values.len()).unwrap());
-        *sequence = next & i32::MAX;
+        *sequence = if writer.id == producer.id {
+            next & i32::MAX
+        } else {
+            first_sequence
+        };
         if has_wrapped {
             client.context.env.world.coverage.count("sequences wrapped");
         }

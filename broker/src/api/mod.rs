@@ -79,6 +79,7 @@ use crate::net::memory_limits;
 use crate::net::request_class::RequestClass;
 use crate::net::response::Response;
 use crate::shard::request_memory::Charge;
+use crate::shard::semaphore::Semaphore;
 
 /// What a request is expected to take when it is decoded and served, as a multiple of its bytes: one of another node, a
 /// small one of a client, and a large one, which may consist of partition numbers.
@@ -113,6 +114,9 @@ const LISTING_APIS: [ApiKey; 8] = [
     ApiKey::DescribeTopicPartitions,
 ];
 
+/// What a request that waits holds apart from its entries: its header, its tasks and its places in queues.
+const WAITING_REQUEST_BYTES: usize = 2 << 10;
+
 /// The approximate encoded size of one entry of a large request.
 const ENTRY_BYTES: usize = 32;
 
@@ -143,6 +147,29 @@ impl HandlerResult {
             Self::Ready(Outcome::NoResponse | Outcome::Close(_)) | Self::Appended(_) => 0,
             Self::Pending { held_bytes, .. } => *held_bytes,
         }
+    }
+
+    /// Charges a request that waits to `pool`, until its response is ready. Returns false if the pool is full. Writes
+    /// charge themselves.
+    #[inline]
+    pub(crate) fn charge_if_pending(&mut self, pool: &Semaphore) -> bool {
+        let Self::Pending {
+            outcome,
+            held_bytes,
+        } = self
+        else {
+            return true;
+        };
+        let bytes = WAITING_REQUEST_BYTES + size_of_val(&**outcome) + *held_bytes;
+        let Some(permit) = pool.try_acquire(bytes) else {
+            return false;
+        };
+        let uncharged = std::mem::replace(outcome, Box::pin(std::future::pending()));
+        *outcome = Box::pin(async move {
+            let _permit = permit;
+            uncharged.await
+        });
+        true
     }
 
     /// Whether this is a write that still waits for its acknowledgement.

@@ -23,6 +23,7 @@ use crate::net::waiting_produces::{self, WaitingProduces};
 use crate::net::write_half::TlsSendBuffers;
 use crate::shard::Shard;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
+use crate::shard::conversion_memory::ConversionMemory;
 use crate::shard::request_memory::RequestMemory;
 use crate::shard::semaphore::Semaphore;
 
@@ -43,6 +44,10 @@ pub(crate) struct Clients {
     pub(super) descriptions: Semaphore,
     /// The offset commits behind which their connections read further requests.
     pub(crate) offset_commits: Semaphore,
+    /// The state of produces, and of other requests that wait behind an earlier one. Nothing waits for this pool: a
+    /// connection that finds it full reads its next request only when this one is complete.
+    pub(crate) waiting_requests: Semaphore,
+    pub(crate) conversions: ConversionMemory,
     pub(crate) sockets: SocketMemory,
     client_memory: RequestMemory,
     inter_broker_memory: RequestMemory,
@@ -81,6 +86,8 @@ impl Clients {
             sending_responses: UnsentResponses::new(limits.unsent_responses(), None),
             descriptions: Semaphore::new(limits.shard_decoded_max()),
             offset_commits: Semaphore::new(limits.shard_decoded_max()),
+            waiting_requests: Semaphore::new(limits.waiting_requests()),
+            conversions: ConversionMemory::new(limits.conversions()),
             sockets: SocketMemory::new(settings, shards),
             client_memory: RequestMemory::new(limits.client_bodies()),
             inter_broker_memory: RequestMemory::new(limits.reserved_bodies()),
@@ -118,6 +125,8 @@ impl Clients {
         let of_shard: usize = pools.into_iter().map(RequestMemory::used_bytes).sum();
         of_shard
             + self.offset_commits.used_bytes()
+            + self.waiting_requests.used_bytes()
+            + self.conversions.used_bytes()
             + self.descriptions.used_bytes()
             + self.broker_memory.used_bytes()
     }

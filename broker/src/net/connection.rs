@@ -645,7 +645,7 @@ async fn dispatch(
         begun = clock::monotonic_nanos();
     }
     connection.is_pipelined.set(!response_queue.is_empty());
-    let result = match api::handle(connection, frame)? {
+    let mut result = match api::handle(connection, frame)? {
         Handling::Done(result) => result,
         Handling::Running(mut result) => {
             let api = connection.current_request.get().key.name();
@@ -672,9 +672,14 @@ async fn dispatch(
             connection.response_permit.take(),
         )
     });
+    let waiting_requests = &connection.shard.clients.waiting_requests;
+    let may_read_on = !connection.is_pipelined.get() || result.charge_if_pending(waiting_requests);
     response_queue.push(Some(timing), result);
     if let Some(unsent) = unsent {
         response_queue.count_last(unsent);
+    }
+    if !may_read_on {
+        Box::pin(connection.wait_for_responses(response_queue.room(1))).await;
     }
     Ok(())
 }

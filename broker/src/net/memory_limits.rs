@@ -65,6 +65,16 @@ impl MemoryLimits {
         self.share(4)
     }
 
+    /// For the state of produces, and of the requests that wait behind another one of their connection.
+    pub(crate) fn waiting_requests(self) -> usize {
+        self.share(2)
+    }
+
+    /// For the batches that were recompressed or converted, and are not in their logs yet.
+    pub(crate) fn conversions(self) -> usize {
+        self.share(8)
+    }
+
     /// The size of each of the broker's pools for large requests. A still larger request is served alone.
     pub(crate) fn broker_pool(self) -> usize {
         self.basis() / 4
@@ -118,6 +128,8 @@ mod tests {
                 + 2 * limits.shard_decoded_max()
                 + limits.fetch_sessions(12 * setting as u64) * 3 / 2
                 + limits.uncached_fetches()
+                + limits.waiting_requests()
+                + limits.conversions()
                 + 2 * limits.unsent_responses();
             assert!(shards * of_shard + 3 * limits.broker_pool() <= 6 * setting);
         }

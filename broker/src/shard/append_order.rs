@@ -2,14 +2,17 @@
 //!
 //! While there is room an append runs immediately. Otherwise it is queued in its own task, and so is every append that
 //! arrives while others are queued. Only a small one may overtake, and never an append of its own source.
+//! A client that has timed out retries on a new connection, so no client overtakes an append that has waited that long.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Waker};
+use std::time::Duration;
 
+use runtime::clock;
 use storage::store::StoreFailed;
 
 use crate::shard::Shard;
@@ -17,6 +20,9 @@ use crate::shard::semaphore::Semaphore;
 
 /// The most journal space of an append that may overtake. A large batch, which bypasses the journal, needs more.
 const SMALL_ROOM_MAX: u64 = 4096;
+/// The longest wait of an append that clients may overtake. It is below the request timeouts of clients, because a
+/// retry that passed its original would leave the original behind later records.
+const OVERTAKEN_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The appends of one source keep their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +39,9 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    fn may_overtake(self, is_queued: impl Fn(Self) -> bool) -> bool {
+    fn may_overtake(self, is_queued: impl Fn(Self) -> bool, longest_wait: Duration) -> bool {
         match self {
+            Self::Client(_) if longest_wait > OVERTAKEN_WAIT_MAX => false,
             Self::Client(_) => ![self, Self::Hold].into_iter().any(is_queued),
             Self::Coordinators => ![self, Self::Markers, Self::Hold].into_iter().any(is_queued),
             Self::Markers | Self::Background | Self::Hold => false,
@@ -49,6 +56,8 @@ pub(crate) struct AppendOrder {
     queued: RefCell<BTreeMap<Source, usize>>,
     /// One permit: the turn of the oldest queued append.
     turn: Semaphore,
+    /// When the append that has the turn was queued; `None` while nothing is queued.
+    oldest_queued_at: Cell<Option<Duration>>,
 }
 
 impl Default for AppendOrder {
@@ -56,6 +65,7 @@ impl Default for AppendOrder {
         Self {
             queued: RefCell::default(),
             turn: Semaphore::new(1),
+            oldest_queued_at: Cell::new(None),
         }
     }
 }
@@ -78,8 +88,11 @@ where
         return Box::pin(append(shard));
     }
     let queued = QueuedAppend::new(shard, source);
+    let queued_at = clock::latest();
     let mut waiting = Box::pin(async move {
-        let turn = queued.0.append_order.turn.acquire(1).await;
+        let order = &queued.0.append_order;
+        let turn = order.turn.acquire(1).await;
+        order.oldest_queued_at.set(Some(queued_at));
         runtime::tasks::yield_now().await;
         // Ignore a storage failure here: the log reports it to the append.
         for store in queued.0.disks.stores() {
@@ -109,8 +122,12 @@ pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
 #[cold]
 fn may_overtake(shard: &Shard, source: Source, room: u64) -> bool {
     let queued = shard.append_order.queued.borrow();
+    let oldest_queued_at = shard.append_order.oldest_queued_at.get();
+    let longest_wait = oldest_queued_at.map_or(Duration::ZERO, |queued_at| {
+        clock::latest().saturating_sub(queued_at)
+    });
     room <= SMALL_ROOM_MAX
-        && source.may_overtake(|other| queued.contains_key(&other))
+        && source.may_overtake(|other| queued.contains_key(&other), longest_wait)
         && shard.disks.stores().all(|store| store.admits_small(room))
 }
 
@@ -140,6 +157,9 @@ impl Drop for QueuedAppend {
         let mut queued = self.0.append_order.queued.borrow_mut();
         if let Some(count @ 2..) = queued.remove(&self.1) {
             queued.insert(self.1, count - 1);
+        }
+        if queued.is_empty() {
+            self.0.append_order.oldest_queued_at.set(None);
         }
     }
 }

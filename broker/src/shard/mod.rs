@@ -8,6 +8,7 @@ pub(crate) mod balancing;
 mod caches;
 pub(crate) mod computing;
 pub(crate) mod connection_counts;
+pub(crate) mod conversion_memory;
 pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
 #[cfg(test)]
@@ -19,6 +20,7 @@ pub(crate) mod moves;
 pub(crate) mod opening;
 pub(crate) mod owners;
 pub(crate) mod placement;
+pub(crate) mod refused_first_batches;
 pub(crate) mod request_memory;
 pub(crate) mod run;
 pub(crate) mod semaphore;
@@ -80,6 +82,7 @@ use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
 use crate::shard::moves::Moves;
 use crate::shard::placement::Placement;
+use crate::shard::refused_first_batches::RefusedFirstBatches;
 use crate::shard::run::Stop;
 use crate::shard::stalls::Stalls;
 use crate::shard::topic_configs::TopicConfigs;
@@ -106,6 +109,7 @@ pub(crate) struct Shard {
     pub(crate) tiering: Tiering,
     pub(crate) mailbox: Rc<Mailbox<Self>>,
     pub(crate) append_order: AppendOrder,
+    pub(crate) refused_first_batches: RefCell<RefusedFirstBatches>,
     pub(crate) long_work: LongWork,
     pub(crate) clients: Clients,
     pub(crate) fetches: Fetches,
@@ -191,6 +195,7 @@ impl Shard {
             tiering: Tiering::new(&settings),
             mailbox: parts.mailbox,
             append_order: Default::default(),
+            refused_first_batches: Default::default(),
             long_work: Default::default(),
             clients: Clients::new(&settings, shards, parts.security),
             fetches: Fetches::new(&settings, index, shards),

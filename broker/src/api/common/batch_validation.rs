@@ -3,6 +3,7 @@
 //!
 //! A batch with a large decompressed size is processed on a separate thread, so that it delays no other request.
 //! That size is known only during decompression: a batch of a few kilobytes can hold hundreds of megabytes.
+//! A converted batch is charged to the shard's `ConversionMemory`.
 
 use bytes::Bytes;
 use config::topic::TopicConfig;
@@ -10,7 +11,7 @@ use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 use protocol::records::SMALL_PAYLOAD_BYTES_MAX;
 use protocol::records::{
-    BatchError, BatchHeader, CompressionError, ProduceRules, StoredForm, ValidBatch,
+    BatchError, BatchHeader, Compression, CompressionError, ProduceRules, StoredForm, ValidBatch,
     convert_produced, is_message_set, recompress, validate_produced,
 };
 
@@ -35,6 +36,22 @@ const THREAD_LIMITS: DecompressionLimits = DecompressionLimits {
     recompressed_max: usize::MAX,
 };
 
+/// Why [`validate_now`] has no batch.
+pub(crate) enum NotValidated {
+    Rejected(BatchRejection),
+    /// The caller goes on with [`resume`].
+    Postponed(Delay),
+}
+
+/// What a batch waits for before it is validated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delay {
+    /// The memory for converted batches is full.
+    Memory,
+    /// It exceeds the inline limits.
+    Thread,
+}
+
 /// Returns the batch to append for the records that a producer sent to one partition.
 ///
 /// # Errors
@@ -45,137 +62,180 @@ pub(crate) async fn validate(
     rules: ProduceRules,
     config: &TopicConfig,
 ) -> Result<(Bytes, ValidBatch), BatchRejection> {
-    match validate_now(&records, &rules, config) {
-        Ok((recompressed, batch)) => Ok((recompressed.map_or(records, Bytes::from), batch)),
-        Err(error) if is_final(&error, &records, &rules) => Err(error.into()),
-        Err(error) => resume(shard, &error, records, rules, config).await,
+    match validate_now(shard, &records, &rules, config) {
+        Ok((converted, batch)) => Ok((converted.unwrap_or(records), batch)),
+        Err(NotValidated::Rejected(rejection)) => Err(rejection),
+        Err(NotValidated::Postponed(delay)) => resume(shard, delay, records, rules, config).await,
     }
 }
 
-/// The part of [`validate`] that needs no wait. It also returns the records if they were recompressed.
+/// The part of [`validate`] that needs no wait. It also returns the records if they were converted.
 #[inline(always)]
 pub(crate) fn validate_now(
+    shard: &Shard,
     records: &[u8],
     rules: &ProduceRules,
     config: &TopicConfig,
-) -> Result<(Option<Vec<u8>>, ValidBatch), BatchError> {
-    as_stored(records, rules, config, INLINE_LIMITS)
+) -> Result<(Option<Bytes>, ValidBatch), NotValidated> {
+    if is_converted(records, rules, config) {
+        let (converted, batch) = convert_now(shard, records, rules, config)?;
+        return Ok((Some(converted), batch));
+    }
+    match check(records, rules, INLINE_LIMITS) {
+        Ok(batch) => Ok((None, batch)),
+        Err(error) => Err(after_inline_error(error, rules)),
+    }
 }
 
-/// Whether an error of [`validate_now`] rejects the records.
-pub(crate) fn is_final(error: &BatchError, records: &[u8], rules: &ProduceRules) -> bool {
-    !is_long_work(error, rules) && !is_message_set(records, rules.produce_version)
-}
-
-/// The rest of [`validate`], after an error that is not final.
+/// The rest of [`validate`] for a batch that was postponed. The caller must hold no other converted batch.
 pub(crate) async fn resume(
     shard: &Shard,
-    error: &BatchError,
+    delay: Delay,
     records: Bytes,
     rules: ProduceRules,
     config: &TopicConfig,
 ) -> Result<(Bytes, ValidBatch), BatchRejection> {
     // Boxed to keep the futures of the other requests small.
-    if is_long_work(error, &rules) {
-        Box::pin(validate_on_thread(shard, records, rules, config.clone())).await
+    if is_converted(&records, &rules, config) {
+        Box::pin(convert_in_turn(shard, delay, records, rules, config)).await
     } else {
-        Box::pin(convert(shard, records, rules, config)).await
+        let work = move || check(&records, &rules, THREAD_LIMITS).map(|batch| (records, batch));
+        Box::pin(run_on_thread(shard, work)).await
     }
 }
 
-/// Validates a batch within `limits`, and recompresses it with the topic's codec. The records are `None` if the
-/// batch is stored as it arrived, which is the common case.
+/// Whether the topic stores other bytes than the producer sent, which is not the common case.
 #[inline(always)]
-fn as_stored(
+fn is_converted(records: &[u8], rules: &ProduceRules, config: &TopicConfig) -> bool {
+    is_message_set(records, rules.produce_version) || new_codec(records, config).is_some()
+}
+
+/// The topic's codec, unless the batch already has it.
+#[inline(always)]
+fn new_codec(records: &[u8], config: &TopicConfig) -> Option<Compression> {
+    stored_codec(config).filter(|codec| {
+        BatchHeader::parse(records).and_then(|header| header.compression()) != Ok(*codec)
+    })
+}
+
+/// Validates a batch within `limits`.
+#[inline(always)]
+fn check(
+    records: &[u8],
+    rules: &ProduceRules,
+    limits: DecompressionLimits,
+) -> Result<ValidBatch, BatchError> {
+    let rules = ProduceRules {
+        decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.checked_max),
+        ..rules.clone()
+    };
+    validate_produced(records, &rules)
+}
+
+/// Postpones a batch that failed only because it exceeds the inline limits.
+#[cold]
+fn after_inline_error(error: BatchError, rules: &ProduceRules) -> NotValidated {
+    if let BatchError::Compression(CompressionError::TooLarge { bytes_max }) = error
+        && bytes_max < rules.decompressed_bytes_max
+    {
+        return NotValidated::Postponed(Delay::Thread);
+    }
+    NotValidated::Rejected(error.into())
+}
+
+#[inline(never)]
+fn convert_now(
+    shard: &Shard,
+    records: &[u8],
+    rules: &ProduceRules,
+    config: &TopicConfig,
+) -> Result<(Bytes, ValidBatch), NotValidated> {
+    if is_message_set(records, rules.produce_version) {
+        if records.is_empty() {
+            return Err(NotValidated::Rejected(BatchRejection::NoMessages));
+        }
+        if records.len() > INLINE_LIMITS.recompressed_max {
+            return Err(NotValidated::Postponed(Delay::Thread));
+        }
+    }
+    let memory = &shard.clients.conversions;
+    if memory.is_full() {
+        return Err(NotValidated::Postponed(Delay::Memory));
+    }
+    match convert(records, rules, config, INLINE_LIMITS) {
+        Ok((converted, batch)) => Ok((memory.charge(converted), batch)),
+        Err(error) => Err(after_inline_error(error, rules)),
+    }
+}
+
+async fn convert_in_turn(
+    shard: &Shard,
+    delay: Delay,
+    records: Bytes,
+    rules: ProduceRules,
+    config: &TopicConfig,
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
+    let memory = &shard.clients.conversions;
+    let _turn = memory.wait_for_turn().await;
+    if delay == Delay::Memory {
+        match convert_now(shard, &records, &rules, config) {
+            Ok(converted) => return Ok(converted),
+            Err(NotValidated::Rejected(rejection)) => return Err(rejection),
+            Err(NotValidated::Postponed(_)) => {}
+        }
+    }
+    let config = config.clone();
+    let work = move || convert(&records, &rules, &config, THREAD_LIMITS);
+    let (converted, batch) = run_on_thread(shard, work).await?;
+    Ok((memory.charge(converted), batch))
+}
+
+/// Validates records for which [`is_converted`] holds within `limits`, and returns them as the topic stores them.
+fn convert(
     records: &[u8],
     rules: &ProduceRules,
     config: &TopicConfig,
     limits: DecompressionLimits,
-) -> Result<(Option<Vec<u8>>, ValidBatch), BatchError> {
-    let new_codec = stored_codec(config).filter(|codec| {
-        BatchHeader::parse(records).and_then(|header| header.compression()) != Ok(*codec)
-    });
-    let checked = ProduceRules {
-        trusts_compressed_batches: rules.trusts_compressed_batches && new_codec.is_none(),
-        decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.checked_max),
+) -> Result<(Vec<u8>, ValidBatch), BatchError> {
+    let rules = ProduceRules {
+        trusts_compressed_batches: false,
         ..rules.clone()
     };
-    let batch = validate_produced(records, &checked)?;
-    let Some(codec) = new_codec else {
-        return Ok((None, batch));
-    };
-    let form = StoredForm {
-        codec,
-        level: config.compression_level,
-        bytes_max: rules.max_message_bytes,
-    };
+    match stored_codec(config) {
+        Some(codec) if !is_message_set(records, rules.produce_version) => {
+            let form = StoredForm {
+                codec,
+                level: config.compression_level,
+                bytes_max: rules.max_message_bytes,
+            };
+            recompress_batch(records, &rules, form, limits)
+        }
+        Some(_) | None => convert_message_set(records, &rules, config, limits),
+    }
+}
+
+fn recompress_batch(
+    records: &[u8],
+    rules: &ProduceRules,
+    form: StoredForm,
+    limits: DecompressionLimits,
+) -> Result<(Vec<u8>, ValidBatch), BatchError> {
+    let batch = check(records, rules, limits)?;
     let bytes_max = rules.decompressed_bytes_max.min(limits.recompressed_max);
     let records = recompress(records, &batch.header, bytes_max, form)?;
     let header = BatchHeader::parse(&records)?;
     let rewrite = batch.rewrite;
-    Ok((Some(records), ValidBatch { header, rewrite }))
+    Ok((records, ValidBatch { header, rewrite }))
 }
 
-/// Whether the batch failed only because it exceeds the inline limits.
-fn is_long_work(error: &BatchError, rules: &ProduceRules) -> bool {
-    let BatchError::Compression(CompressionError::TooLarge { bytes_max }) = error else {
-        return false;
-    };
-    *bytes_max < rules.decompressed_bytes_max
-}
-
-async fn validate_on_thread(
-    shard: &Shard,
-    records: Bytes,
-    rules: ProduceRules,
-    config: TopicConfig,
-) -> Result<(Bytes, ValidBatch), BatchRejection> {
-    let work = move || {
-        let (recompressed, batch) = as_stored(&records, &rules, &config, THREAD_LIMITS)?;
-        Ok((recompressed.map_or(records, Bytes::from), batch))
-    };
-    run_on_thread(shard, work).await
-}
-
-/// Returns the batch for a message set. Converting costs as much as recompressing, and has its limits.
-async fn convert(
-    shard: &Shard,
-    set: Bytes,
-    rules: ProduceRules,
-    config: &TopicConfig,
-) -> Result<(Bytes, ValidBatch), BatchRejection> {
-    if set.is_empty() {
-        return Err(BatchRejection::NoMessages);
-    }
-    let is_small = set.len() <= INLINE_LIMITS.recompressed_max;
-    let inline = is_small.then(|| converted(&set, &rules, config, INLINE_LIMITS));
-    let is_final = |result: &Result<_, BatchError>| {
-        !result
-            .as_ref()
-            .is_err_and(|error| is_long_work(error, &rules))
-    };
-    let (records, batch) = if let Some(result) = inline.filter(is_final) {
-        result?
-    } else {
-        let config = config.clone();
-        run_on_thread(shard, move || {
-            converted(&set, &rules, &config, THREAD_LIMITS)
-        })
-        .await?
-    };
-    ProcessMetric::ProduceConversions.add(batch.header.records_count);
-    Ok((records, batch))
-}
-
-/// Converts a message set within `limits`, and validates the batch like any other.
-fn converted(
+/// Converting costs as much as recompressing, and has its limits. The result is validated like any other batch.
+fn convert_message_set(
     set: &[u8],
     rules: &ProduceRules,
     config: &TopicConfig,
     limits: DecompressionLimits,
-) -> Result<(Bytes, ValidBatch), BatchError> {
+) -> Result<(Vec<u8>, ValidBatch), BatchError> {
     let rules = ProduceRules {
-        trusts_compressed_batches: false,
         decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.recompressed_max),
         ..rules.clone()
     };
@@ -188,13 +248,14 @@ fn converted(
         ..rules
     };
     let batch = validate_produced(&records, &rules)?;
-    Ok((records.into(), batch))
+    ProcessMetric::ProduceConversions.add(batch.header.records_count);
+    Ok((records, batch))
 }
 
-async fn run_on_thread(
+async fn run_on_thread<T: Send + 'static>(
     shard: &Shard,
-    work: impl FnOnce() -> Result<(Bytes, ValidBatch), BatchError> + Send + 'static,
-) -> Result<(Bytes, ValidBatch), BatchRejection> {
+    work: impl FnOnce() -> Result<T, BatchError> + Send + 'static,
+) -> Result<T, BatchRejection> {
     match shard.computing.run(work).await {
         Ok(stored) => stored.map_err(BatchRejection::Batch),
         Err(error) => {
@@ -209,13 +270,31 @@ mod tests {
     use std::collections::BTreeMap;
 
     use config::layers::Layers;
-    use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, BatchOptions, Compression};
+    use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, BatchOptions};
 
     use super::*;
 
     fn config(compression: &str) -> TopicConfig {
         let own = BTreeMap::from([("compression.type".to_owned(), compression.to_owned())]);
         TopicConfig::from_layers(&own, &Layers::default())
+    }
+
+    /// Returns whether the batch was converted.
+    fn as_stored(
+        records: &[u8],
+        rules: &ProduceRules,
+        config: &TopicConfig,
+        limits: DecompressionLimits,
+    ) -> Result<bool, BatchError> {
+        if is_converted(records, rules, config) {
+            convert(records, rules, config, limits).map(|_| true)
+        } else {
+            check(records, rules, limits).map(|_| false)
+        }
+    }
+
+    fn is_long_work(error: BatchError, rules: &ProduceRules) -> bool {
+        matches!(after_inline_error(error, rules), NotValidated::Postponed(_))
     }
 
     fn batch(value_bytes: usize) -> Bytes {
@@ -239,10 +318,10 @@ mod tests {
         ] {
             let (batch, config) = (batch(value_bytes), config(compression));
             let inline = as_stored(&batch, &rules, &config, INLINE_LIMITS);
-            let is_offloaded = inline.is_err_and(|error| is_long_work(&error, &rules));
+            let is_offloaded = inline.is_err_and(|error| is_long_work(error, &rules));
             assert_eq!(is_offloaded, is_long, "{value_bytes} bytes, {compression}");
-            let (recompressed, _) = as_stored(&batch, &rules, &config, THREAD_LIMITS).unwrap();
-            assert_eq!(recompressed.is_some(), compression == "gzip");
+            let is_recompressed = as_stored(&batch, &rules, &config, THREAD_LIMITS).unwrap();
+            assert_eq!(is_recompressed, compression == "gzip");
         }
     }
 
@@ -276,6 +355,6 @@ mod tests {
             ..ProduceRules::default()
         };
         let result = as_stored(&batch(8 << 20), &rules, &config("gzip"), INLINE_LIMITS);
-        assert!(result.is_err_and(|error| !is_long_work(&error, &rules)));
+        assert!(result.is_err_and(|error| !is_long_work(error, &rules)));
     }
 }

@@ -9,7 +9,7 @@ use coordinator::txn::transaction::ProducerIdentity;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use protocol::produce::{ProduceOutcome, ProducePartition};
-use protocol::records::ValidBatch;
+use protocol::records::{BatchHeader, ValidBatch};
 use runtime::clock;
 use smallvec::SmallVec;
 use storage::log::Appended;
@@ -29,6 +29,8 @@ pub(super) struct Append {
     pub(super) id: PartitionId,
     pub(super) owner: usize,
     pub(super) admission: Admission,
+    /// The connection's shard has refused the producer's first batch for this partition.
+    pub(super) follows_refusal: bool,
     batch: ValidBatch,
     /// Where the records are in the request, unless they were `converted`.
     partition: ProducePartition,
@@ -88,6 +90,7 @@ pub(super) fn append_all(
                 );
             }
             Err(error) => {
+                append.remember_refusal(shard, error);
                 report(result(error, None));
             }
         }
@@ -132,10 +135,15 @@ impl Append {
             id,
             owner,
             admission: Admission::Unchecked,
+            follows_refusal: false,
             batch,
             partition,
             converted: converted.map(Box::new),
         }
+    }
+
+    pub(super) fn header(&self) -> &BatchHeader {
+        &self.batch.header
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -168,10 +176,7 @@ impl Append {
         let partition = shard.check_access(self.id, open, Access::Produce)?;
         let producer = self.producer();
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
-        let is_added = matches!(self.admission, Admission::Added);
-        let is_first = is_added && partition.log().producer(producer.id).is_none();
-        if is_first && self.batch.header.base_sequence != 0 {
-            // The state of an older client may have expired, but this producer has never written here.
+        if self.skips_first_batch(shard, &partition) {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         let records = match &self.converted {

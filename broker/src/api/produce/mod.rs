@@ -8,9 +8,12 @@
 //!
 //! The steps are plain functions: `validation`, `admission`, `routing`, `append` and `response`. A step that cannot go on
 //! returns a [`Wait`], and only then does the request become a future, which repeats the steps from where they stopped.
+//! Before a batch waits to be validated, the batches ahead of it take the remaining steps, so that the request holds no
+//! converted batch while it waits.
 
 mod admission;
 mod append;
+mod first_batch;
 mod response;
 mod routing;
 mod validation;
@@ -19,13 +22,15 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
+use protocol::addressing::TopicSpan;
 use protocol::produce::{ProduceOutcome, ProduceRequest};
 use smallvec::SmallVec;
 
 use self::append::{Append, AppendResult};
 pub(crate) use self::validation::BatchRejection;
 use self::validation::SlowBatch;
-use crate::api::{Call, CloseReason, HandlerResult, Handling, Outcome};
+use crate::api::{Call, CloseReason, HandlerResult, Handling, Outcome, WAITING_REQUEST_BYTES};
+use crate::net::broker_memory::Decoded;
 use crate::net::memory_limits::ENTRY_BYTES;
 use crate::net::request_class::RequestClass;
 use crate::net::waiting_produces::WaitingProduce;
@@ -33,12 +38,15 @@ use crate::partition::{PendingAppends, Until};
 use crate::shard::Shard;
 use crate::shard::long_work;
 use crate::shard::mailbox::{CallGroup, Reply};
+use crate::shard::semaphore::Permit;
 
 const ACKS_NONE: i16 = 0;
 const ACKS_LEADER: i16 = 1;
 const ACKS_ALL: i16 = -1;
-/// No valid partition of a request is smaller.
-const PARTITION_BYTES_MIN: usize = 32;
+/// What a request holds for each partition until its response is ready, however small the batch is.
+const PARTITION_STATE_BYTES: usize = 512;
+/// A connection may have one request with this much state without a charge, so small produces never wait for it.
+const UNCHARGED_STATE_BYTES_MAX: usize = 16 << 10;
 /// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
 /// bytes can claim a thousand invalid records, and a request can hold many batches.
 const RECORD_ERRORS_MAX: usize = 2048;
@@ -53,6 +61,8 @@ struct Produce {
     local: PendingAppends,
     /// The others.
     sent: Vec<Sent>,
+    /// The charge for all of this. Without it, the connection reads no further request until this one is complete.
+    state_memory: Option<Permit>,
 }
 
 /// The results to come for some batches.
@@ -64,7 +74,11 @@ enum Sent {
 
 /// What a request needs only until its batches are with their owners.
 struct Progress {
+    /// The position in the request from which `appends` has the valid batches. The earlier ones are with their owners.
+    first_position: usize,
     appends: SmallVec<[Append; 1]>,
+    /// The batch after them, if it must wait to be validated.
+    postponed: Option<Box<SlowBatch>>,
     /// How many of them are with their owners.
     sent: usize,
     /// Whether the others are in the order of their owners.
@@ -81,7 +95,7 @@ struct Progress {
 
 /// Why a request cannot go on now.
 enum Wait {
-    /// Its outcomes take many times the memory that it is charged.
+    /// The pool for the state of waiting requests is full.
     Memory,
     Turn,
     Validation(Box<SlowBatch>),
@@ -99,7 +113,9 @@ pub(super) fn handle(mut call: Call) -> Result<Handling, CloseReason> {
     let request = request.map_err(|error| call.malformed(error))?;
     let shard = &call.connection.shard;
     let mut progress = Progress {
+        first_position: 0,
         appends: SmallVec::new(),
+        postponed: None,
         sent: 0,
         is_sorted: false,
         routed_at: shard.moves.settled_version(),
@@ -108,14 +124,20 @@ pub(super) fn handle(mut call: Call) -> Result<Handling, CloseReason> {
         record_errors_left: RECORD_ERRORS_MAX,
         needs_admission: false,
     };
+    let waiting_requests = &shard.clients.waiting_requests;
     let mut produce = Produce {
+        state_memory: waiting_requests.try_acquire(state_bytes(&request)),
         local: PendingAppends::new(until(&request)),
         call,
         request,
         outcomes: SmallVec::new(),
         sent: Vec::new(),
     };
-    Ok(match produce.advance(&mut progress) {
+    let advanced = match produce.state_memory {
+        Some(_) => produce.advance(&mut progress),
+        None => Err(Wait::Memory),
+    };
+    Ok(match advanced {
         Ok(()) => Handling::Done(HandlerResult::Appended(produce.acknowledgement())),
         Err(wait) => Handling::Running(Box::pin(produce.resume(progress, wait))),
     })
@@ -124,16 +146,30 @@ pub(super) fn handle(mut call: Call) -> Result<Handling, CloseReason> {
 impl Produce {
     /// Goes on until every batch is appended, queued or on the way to its owner.
     fn advance(&mut self, progress: &mut Progress) -> Result<(), Wait> {
-        let has_empty_partitions =
-            self.request.partitions.len() * PARTITION_BYTES_MIN > self.request.body().len();
-        if has_empty_partitions && self.call.decoded.is_none() {
-            return Err(Wait::Memory);
+        if progress.postponed.is_none() {
+            self.validate(progress)?;
         }
-        self.validate(progress)?;
         if progress.needs_admission {
             return Err(Wait::Admission);
         }
-        self.send(progress)
+        self.send(progress)?;
+        if progress.first_position + progress.appends.len() < self.outcomes.len() {
+            self.remember_refusals(progress.first_position);
+        }
+        match progress.postponed.take() {
+            None => Ok(()),
+            Some(batch) => Err(Wait::Validation(batch)),
+        }
+    }
+
+    /// Charges a large state to the memory for decoded requests instead.
+    async fn wait_for_state_memory(&mut self) {
+        let bytes = state_bytes(&self.request);
+        if bytes > UNCHARGED_STATE_BYTES_MAX {
+            let shard = &self.call.connection.shard;
+            let budget = &shard.clients.request_memory(RequestClass::Client).decoded;
+            self.call.decoded = Some(Decoded::acquire(shard, budget, bytes).await);
+        }
     }
 
     async fn resume(
@@ -145,13 +181,7 @@ impl Produce {
         while let Err(wait) = next {
             let shard = &self.call.connection.shard;
             match wait {
-                Wait::Memory => {
-                    Box::pin(
-                        self.call
-                            .reserve(RequestClass::Client, self.request.body().len()),
-                    )
-                    .await
-                }
+                Wait::Memory => Box::pin(self.wait_for_state_memory()).await,
                 Wait::Turn => {
                     shard.long_work.next_piece().await;
                     progress.batches_left = routing::APPENDS_PER_YIELD;
@@ -164,8 +194,7 @@ impl Produce {
             next = self.advance(&mut progress);
         }
         drop(progress);
-        if self.call.decoded.is_some() {
-            // In the queue it would hold that memory until the client reads.
+        if self.state_memory.is_none() {
             return Ok(HandlerResult::Ready(self.acknowledgement().await));
         }
         Ok(HandlerResult::Appended(self.acknowledgement()))
@@ -201,10 +230,15 @@ impl Produce {
                 ))
                 .await;
             }
-            drop(waiting);
+            drop((waiting, self.state_memory));
             response::finish(&self.call, &self.request, outcomes)
         })
     }
+}
+
+fn state_bytes(request: &ProduceRequest) -> usize {
+    let topic_bytes = request.topics.len() * size_of::<TopicSpan>();
+    WAITING_REQUEST_BYTES + topic_bytes + request.partitions.len() * PARTITION_STATE_BYTES
 }
 
 /// What the response waits for. Whatever `acks` is, the records must be durable on this broker first.

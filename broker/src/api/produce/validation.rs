@@ -2,7 +2,6 @@
 
 use std::rc::Rc;
 
-use bytes::Bytes;
 use config::topic::TopicConfig;
 use metadata::acls::Operation::Write;
 use metadata::image::{ClusterImage, TopicImage};
@@ -17,7 +16,7 @@ use runtime::clock;
 use super::append::Append;
 use super::{ACKS_ALL, ACKS_LEADER, ACKS_NONE, Produce, Progress, Wait};
 use crate::api::Call;
-use crate::api::common::batch_validation;
+use crate::api::common::batch_validation::{self, Delay, NotValidated};
 use crate::partition::config::{produce_rules, trusts_compressed_batches};
 use crate::partition::{Access, ReplicaState};
 use crate::replication::leader::has_min_isr;
@@ -26,16 +25,16 @@ use crate::shard::Shard;
 /// The only client id that may write to internal topics. Kafka's own tools use it.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
-/// A batch that is too large to be validated on the shard, or a message set.
+/// A batch that must wait to be validated.
 pub(super) struct SlowBatch {
     id: PartitionId,
-    error: BatchError,
+    delay: Delay,
     rules: ProduceRules,
     config: Rc<TopicConfig>,
 }
 
 impl Produce {
-    /// Validates the batches that have no outcome yet.
+    /// Validates the batches that have no outcome yet, up to one that is postponed.
     pub(super) fn validate(&mut self, progress: &mut Progress) -> Result<(), Wait> {
         let count = self.request.partitions.len();
         if self.outcomes.is_empty() {
@@ -50,6 +49,9 @@ impl Produce {
         }
         while let Some(partition) = self.request.partitions.get(self.outcomes.len()) {
             self.validate_topic(progress, partition.topic as usize)?;
+            if progress.postponed.is_some() {
+                break;
+            }
         }
         Ok(())
     }
@@ -94,8 +96,9 @@ impl Produce {
                 request.records_slice(partition).unwrap_or_default(),
                 &topic.batch_rules,
             );
-            let outcome = match batch_validation::validate_now(records, rules, &topic.config) {
-                Ok((recompressed, batch)) => {
+            let outcome = match batch_validation::validate_now(shard, records, rules, &topic.config)
+            {
+                Ok((converted, batch)) => {
                     progress.needs_admission |= !is_open(id.index);
                     let append = Append::new(
                         outcomes.len(),
@@ -103,21 +106,19 @@ impl Produce {
                         id,
                         owner_of(id.index),
                         batch,
-                        recompressed.map(Bytes::from),
+                        converted,
                     );
-                    progress.accept(call, &topic.config, append)
+                    progress.accept(call, &span.topic, &topic.config, append)
                 }
-                Err(error) if batch_validation::is_final(&error, records, rules) => {
-                    progress.reject(&error.into())
-                }
-                Err(error) => {
-                    let (rules, config) = (rules.clone(), Rc::clone(&topic.config));
-                    return Err(Wait::Validation(Box::new(SlowBatch {
+                Err(NotValidated::Rejected(rejection)) => progress.reject(&rejection),
+                Err(NotValidated::Postponed(delay)) => {
+                    progress.postponed = Some(Box::new(SlowBatch {
                         id,
-                        error,
-                        rules,
-                        config,
-                    })));
+                        delay,
+                        rules: rules.clone(),
+                        config: Rc::clone(&topic.config),
+                    }));
+                    break;
                 }
             };
             outcomes.push(outcome);
@@ -128,9 +129,10 @@ impl Produce {
     pub(super) async fn validate_slowly(&mut self, progress: &mut Progress, slow: Box<SlowBatch>) {
         let (shard, position) = (&self.call.connection.shard, self.outcomes.len());
         let partition = self.request.partitions[position];
+        progress.forget_sent(position);
         let records = self.request.records(&partition).unwrap_or_default();
         let validated =
-            batch_validation::resume(shard, &slow.error, records, slow.rules, &slow.config);
+            batch_validation::resume(shard, slow.delay, records, slow.rules, &slow.config);
         let outcome = match validated.await {
             Ok((records, batch)) => {
                 progress.needs_admission = true;
@@ -142,7 +144,8 @@ impl Produce {
                     batch,
                     Some(records),
                 );
-                progress.accept(&self.call, &slow.config, append)
+                let topic = self.request.topic_of(&partition);
+                progress.accept(&self.call, topic, &slow.config, append)
             }
             Err(rejection) => progress.reject(&rejection),
         };
@@ -156,12 +159,28 @@ impl Progress {
         Ok(())
     }
 
+    /// Drops the batches before `position`, which are with their owners.
+    fn forget_sent(&mut self, position: usize) {
+        assert_eq!(self.sent, self.appends.len(), "every valid batch was sent");
+        self.first_position = position;
+        self.appends.clear();
+        self.sent = 0;
+        self.is_sorted = false;
+    }
+
     /// Lists a valid batch, and returns its outcome so far.
     #[inline(always)]
-    fn accept(&mut self, call: &Call, config: &TopicConfig, append: Append) -> ProduceOutcome {
+    fn accept(
+        &mut self,
+        call: &Call,
+        topic: &TopicRef,
+        config: &TopicConfig,
+        mut append: Append,
+    ) -> ProduceOutcome {
         if append.bytes() > config.segment_bytes as usize {
             return ProduceOutcome::failed(ErrorCode::RecordListTooLarge, None);
         }
+        append.look_up_refusal(&call.connection.shard, topic);
         call.connection.traffic.add(append.traffic());
         self.needs_admission |= append.is_transactional();
         self.appends.push(append);

@@ -1,0 +1,93 @@
+//! Keeps a producer from skipping its first batch for a partition. Shell.
+//!
+//! A partition that does not know a producer accepts any sequence, because the producer's state may have expired. It
+//! requires the sequence 0 where that cannot be the reason:
+//!
+//! * The log has never had a record (KAFKA-15591).
+//! * The transaction coordinator has just added the partition for this batch (KIP-890).
+//! * This broker has just refused the producer's first batch. The shard of the connection and the shard of the partition
+//!   each remember their own refusals, because each sees the producer's batches in order.
+
+use protocol::addressing::TopicRef;
+use protocol::error_code::ErrorCode;
+use protocol::records::BatchHeader;
+use runtime::clock;
+
+use super::Produce;
+use super::append::Append;
+use crate::partition::{Admission, Partition};
+use crate::shard::Shard;
+use crate::shard::refused_first_batches::ProducerPartition;
+
+impl Produce {
+    /// Remembers the first batches among those that the connection's shard has refused, from this position on.
+    #[cold]
+    pub(super) fn remember_refusals(&self, first_position: usize) {
+        let request = &self.request;
+        let validated = request.partitions.iter().zip(&self.outcomes);
+        for (partition, outcome) in validated.skip(first_position) {
+            if let Some(Ok(batch)) = request.records_slice(partition).map(BatchHeader::parse) {
+                let shard = &self.call.connection.shard;
+                let topic = request.topic_of(partition);
+                remember_refusal(shard, &batch, topic, partition.index, outcome.error_code);
+            }
+        }
+    }
+}
+
+impl Append {
+    /// Marks the batch if the connection's shard has refused the first one. `topic` is as the request names it.
+    #[inline]
+    pub(super) fn look_up_refusal(&mut self, shard: &Shard, topic: &TopicRef) {
+        self.follows_refusal = has_refusals(shard) && follows_refusal(shard, self, topic);
+    }
+
+    /// Remembers that the partition's shard has refused the batch.
+    #[cold]
+    pub(super) fn remember_refusal(&self, owner: &Shard, error: ErrorCode) {
+        let topic = TopicRef::Id(self.id.topic_id);
+        remember_refusal(owner, self.header(), &topic, self.id.index, error);
+    }
+
+    #[inline(always)]
+    pub(super) fn skips_first_batch(&self, owner: &Shard, partition: &Partition) -> bool {
+        let log = partition.log();
+        let must_begin_at_zero = (has_refusals(owner)
+            && follows_refusal(owner, self, &TopicRef::Id(self.id.topic_id)))
+            || self.follows_refusal
+            || matches!(self.admission, Admission::Added)
+            || log.appended().get() == 0;
+        let batch = self.header();
+        must_begin_at_zero
+            && batch.has_producer_id()
+            && batch.base_sequence != 0
+            && log.producer(batch.producer_id).is_none()
+    }
+}
+
+#[inline(always)]
+fn has_refusals(shard: &Shard) -> bool {
+    !shard.refused_first_batches.borrow().is_empty()
+}
+
+#[cold]
+fn follows_refusal(shard: &Shard, append: &Append, topic: &TopicRef) -> bool {
+    let batch = append.header();
+    let key = ProducerPartition::new(batch, topic, append.id.index);
+    let mut refused = shard.refused_first_batches.borrow_mut();
+    refused.is_followed_by(key, batch.base_sequence, clock::latest())
+}
+
+fn remember_refusal(
+    shard: &Shard,
+    batch: &BatchHeader,
+    topic: &TopicRef,
+    partition: i32,
+    error: ErrorCode,
+) {
+    if error.is_retriable() && batch.has_producer_id() && batch.base_sequence == 0 {
+        let key = ProducerPartition::new(batch, topic, partition);
+        let mut refused = shard.refused_first_batches.borrow_mut();
+        refused.insert(key, clock::latest());
+    }
+}
