@@ -18,6 +18,9 @@ use crate::replication::peers::is_peer_client_id;
 
 /// One a minute: a client at its quota is throttled all the time.
 static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
+/// A fetch that is served although its client is over the quota gets this fraction of a window's bytes. The throttle
+/// that follows grows with the number of such connections.
+const OVER_QUOTA_DIVISOR: usize = 8;
 
 impl Call {
     /// Counts a new request, and looks up its quotas. The bytes of a produce are charged whether or not it succeeds.
@@ -64,7 +67,8 @@ impl Call {
     }
 
     /// The maximum size of a fetch response: one quota window's worth. `None` while the client is over its quota,
-    /// as it can be on a new connection that has not been throttled yet.
+    /// as it can be on a new connection that has not been throttled yet. After that throttle the connection gets a small
+    /// response in any case, because another connection may always be the first to use the quota that they share.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -74,10 +78,19 @@ impl Call {
         let Some((rate, rates)) = self.fetch_rate().zip(self.rates.as_ref()) else {
             return Some(usize::MAX);
         };
+        let quotas = &self.connection.quotas;
+        let window_bytes = (rate.limit * rates.window.as_secs_f64()) as usize;
+        let has_waited = quotas.was_fetch_refused.take() && quotas.muted_for().is_none();
         let debt = rate.debt(clock::monotonic());
+        if debt.is_zero() {
+            return Some(window_bytes);
+        }
+        if has_waited {
+            return Some(window_bytes.div_ceil(OVER_QUOTA_DIVISOR));
+        }
+        quotas.was_fetch_refused.set(true);
         self.mute(debt);
-        debt.is_zero()
-            .then_some((rate.limit * rates.window.as_secs_f64()) as usize)
+        None
     }
 
     pub(crate) fn count_fetched(&self, bytes: impl FnOnce() -> usize) {
