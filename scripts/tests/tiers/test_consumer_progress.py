@@ -1,6 +1,7 @@
 """Every consumer of the remote tier advances, however slow it or the store is, and whatever the others do."""
 
 import contextlib
+import itertools
 import threading
 import time
 
@@ -174,7 +175,8 @@ def test_a_share_fetch_returns_local_records_while_the_store_hangs(cluster, buck
     queue.begin()
     cluster.admin.alter_topic("t", REMOTE)
     with node.connect() as connection:
-        epochs = iter(range(10_000))
+        epochs = itertools.count()
+        partitions = [{"partition_index": index} for index in queue.partitions]
 
         def acquired_partitions():
             request = {
@@ -184,7 +186,7 @@ def test_a_share_fetch_returns_local_records_while_the_store_hangs(cluster, buck
                 "max_wait_ms": 100,
                 "max_records": 10,
                 "batch_size": 10,
-                "topics": [{"topic_id": queue.topic_id, "partitions": [{"partition_index": index} for index in (0, 1)]}],
+                "topics": [{"topic_id": queue.topic_id, "partitions": partitions}],
             }
             topics = connection.checked_call("ShareFetch", 1, request)["responses"]
             return {part["partition_index"] for topic in topics for part in topic["partitions"] if part["records"]}
