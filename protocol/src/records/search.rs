@@ -33,22 +33,30 @@ pub fn first_at_or_after(
     })
 }
 
-/// The first record that has the batch's max timestamp.
+/// The first record with the largest timestamp among those at or after `offset_min`.
 ///
 /// # Errors
 /// The batch cannot be read, or more than `bytes_max` would have to be decompressed.
 pub fn max_timestamp_record(
     batch: &[u8],
+    offset_min: i64,
     bytes_max: usize,
 ) -> Result<Option<RecordTimestamp>, BatchError> {
-    let max_timestamp = BatchHeader::parse(batch)?.max_timestamp;
-    first_where(batch, bytes_max, |record| record.timestamp == max_timestamp)
+    let mut latest: Option<RecordTimestamp> = None;
+    first_where(batch, bytes_max, |record| {
+        let is_later = latest.is_none_or(|latest| record.timestamp > latest.timestamp);
+        if is_later && record.offset >= offset_min {
+            latest = Some(record);
+        }
+        false
+    })?;
+    Ok(latest)
 }
 
 fn first_where(
     batch: &[u8],
     bytes_max: usize,
-    is_wanted: impl Fn(RecordTimestamp) -> bool,
+    mut is_wanted: impl FnMut(RecordTimestamp) -> bool,
 ) -> Result<Option<RecordTimestamp>, BatchError> {
     let header = BatchHeader::parse(batch)?;
     let codec = header.compression()?;
@@ -125,7 +133,10 @@ mod tests {
             assert_eq!(find(51, 103), at(103, 90));
             assert_eq!(find(91, 0), None);
             assert_eq!(find(0, 105), None);
-            assert_eq!(max_timestamp_record(&batch, CAP).unwrap(), at(102, 90));
+            let latest = |offset_min| max_timestamp_record(&batch, offset_min, CAP).unwrap();
+            assert_eq!(latest(0), at(102, 90));
+            assert_eq!(latest(103), at(103, 90));
+            assert_eq!(latest(105), None);
         }
     }
 
@@ -138,7 +149,10 @@ mod tests {
             at(100, 1_000)
         );
         assert_eq!(first_at_or_after(&batch, 1_001, 0, CAP).unwrap(), None);
-        assert_eq!(max_timestamp_record(&batch, CAP).unwrap(), at(100, 1_000));
+        assert_eq!(
+            max_timestamp_record(&batch, 0, CAP).unwrap(),
+            at(100, 1_000)
+        );
     }
 
     #[test]
@@ -149,7 +163,7 @@ mod tests {
         assert_eq!(first_at_or_after(&batch, 51, 0, CAP), Ok(at(102, 90)));
         let overstated = Err(BatchError::MaxTimestamp { max_timestamp });
         assert_eq!(first_at_or_after(&batch, 91, 0, CAP), overstated);
-        assert_eq!(max_timestamp_record(&batch, CAP), overstated);
+        assert_eq!(max_timestamp_record(&batch, 0, CAP), overstated);
     }
 
     #[test]

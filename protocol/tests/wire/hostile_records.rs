@@ -106,7 +106,7 @@ fn read_batch(bytes: &[u8]) {
     for (_, header, batch) in BatchIter::new(bytes) {
         assert_eq!(batch.len(), header.size_bytes());
         let _found = first_at_or_after(batch, 900, 0, CAP);
-        let _found = max_timestamp_record(batch, CAP);
+        let _found = max_timestamp_record(batch, 0, CAP);
         let _type = ControlRecord::type_of_batch(batch, &header, CAP);
         let Ok(payload) = records_of(batch, &header, CAP) else {
             continue;

@@ -272,11 +272,9 @@ fn a_search_by_time_finds_the_first_record_of_all_segments() {
                 let found = found.map(|found| usize::try_from(found.offset).unwrap());
                 assert_eq!(found, first.map(|first| first + start));
             }
-            if start == 0 {
-                let latest = timestamps.iter().max().copied();
-                let found = log.max_timestamp().await.unwrap();
-                assert_eq!(found.map(|found| found.timestamp), latest);
-            }
+            let latest = timestamps.iter().skip(start).max().copied();
+            let found = log.max_timestamp().await.unwrap();
+            assert_eq!(found.map(|found| found.timestamp), latest);
         }
     });
 }

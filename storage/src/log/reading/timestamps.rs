@@ -6,7 +6,9 @@ use std::time::Duration;
 use protocol::records::{
     BatchError, RecordTimestamp, SMALL_PAYLOAD_BYTES_MAX, is_decompressing_large_payload,
 };
-use protocol::records::{BatchIter, check_crc, first_at_or_after};
+use protocol::records::{
+    BatchHeader, BatchIter, check_crc, first_at_or_after, max_timestamp_record,
+};
 
 use crate::log::indexes::index::IndexKey;
 use crate::log::reading::latest_timestamps::LatestTimestamps;
@@ -26,12 +28,9 @@ pub struct TimestampOffset {
 
 /// The shard serves other requests while a large batch waits for its turn to be decompressed.
 async fn search_batch(
-    batch: &[u8],
-    timestamp: i64,
-    offset_min: i64,
     bytes_max: usize,
+    search: impl Fn(usize) -> Result<Option<RecordTimestamp>, BatchError>,
 ) -> Result<Option<RecordTimestamp>, BatchError> {
-    let search = |bytes_max| first_at_or_after(batch, timestamp, offset_min, bytes_max);
     if let Ok(found) = search(bytes_max.min(SMALL_PAYLOAD_BYTES_MAX)) {
         return Ok(found);
     }
@@ -50,11 +49,21 @@ impl Log {
         &self,
         timestamp: i64,
     ) -> Result<Option<TimestampOffset>, ReadError> {
+        self.search_consistently(async || self.search(timestamp).await)
+            .await
+    }
+
+    /// Repeats `search` if the log has changed in a way that may have misled it.
+    async fn search_consistently(
+        &self,
+        search: impl AsyncFn() -> Result<Option<TimestampOffset>, ReadError>,
+    ) -> Result<Option<TimestampOffset>, ReadError> {
         loop {
-            let (swaps, start_offset) = (self.swaps.get(), self.start_offset());
-            let found = self.search(timestamp).await;
-            let is_out_of_range = matches!(found, Err(ReadError::OutOfRange { .. }));
-            if is_out_of_range && self.start_offset() != start_offset {
+            let swaps = self.swaps.get();
+            let start_offset = self.start_offset();
+            let found = search().await;
+            let is_missed = matches!(found, Ok(None) | Err(ReadError::OutOfRange { .. }));
+            if is_missed && self.start_offset() != start_offset {
                 continue; // the records were deleted during the search
             }
             // Retry if segments were replaced meanwhile, because some may have been skipped.
@@ -87,24 +96,84 @@ impl Log {
         Ok(None)
     }
 
-    /// The first record that has the largest timestamp of the log.
+    /// The first record that has the largest timestamp at or above the log start offset.
     ///
     /// # Errors
     /// A file is unreadable or corrupt.
     pub async fn max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
-        self.load_sealed_timestamps(i64::MAX).await?;
-        let (mut max, mut next) = {
-            let (_, latest) = &*self.latest_timestamps.borrow();
-            (latest.max(), Some(latest.end()))
+        let search = async || match self.largest_timestamp().await? {
+            Some(max) => self.search(max).await,
+            None => Ok(None),
         };
+        self.search_consistently(search).await
+    }
+
+    async fn largest_timestamp(&self) -> Result<Option<i64>, ReadError> {
+        self.load_sealed_timestamps(i64::MAX).await?;
+        let start = self.start_offset();
+        let (first, second) = {
+            let state = self.state.borrow();
+            let at = state.segment_of(start);
+            let base_of = |at: usize| state.segments.get(at).map(|segment| segment.base_offset);
+            (base_of(at), base_of(at + 1))
+        };
+        let Some(first) = first else { return Ok(None) };
+        let of_later = match second {
+            Some(second) => self.largest_timestamp_from(second).await?,
+            None => None,
+        };
+        let of_first = match self.segment_max_timestamp(first).await? {
+            Some(max) if Some(max) > of_later => self.largest_undeleted(first, max).await?,
+            Some(_) | None => None,
+        };
+        Ok(of_first.max(of_later))
+    }
+
+    /// The largest timestamp of the segment at `base` and of all later ones.
+    async fn largest_timestamp_from(&self, base: i64) -> Result<Option<i64>, ReadError> {
+        let mut max = None;
+        let mut next = Some(base);
+        {
+            let (_, latest) = &*self.latest_timestamps.borrow();
+            let holder = latest.max().and_then(|max| latest.first_with(max));
+            if holder >= Some(base) {
+                max = latest.max();
+                next = Some(latest.end());
+            }
+        }
         while let Some(base) = next {
             max = max.max(self.segment_max_timestamp(base).await?);
             next = self.segment_after(base);
         }
-        match max {
-            Some(max) => self.offset_for_timestamp(max).await,
-            None => Ok(None),
+        Ok(max)
+    }
+
+    /// The largest timestamp at or above the log start offset in a segment whose records reach `segment_max`. The
+    /// index also covers deleted records, so the others are read if one of those may have `segment_max`.
+    async fn largest_undeleted(
+        &self,
+        base: i64,
+        segment_max: i64,
+    ) -> Result<Option<i64>, ReadError> {
+        let start = self.start_offset();
+        if start <= base || self.first_candidate(base, segment_max).await? >= Some(start) {
+            return Ok(Some(segment_max));
         }
+        let bytes_max = self.config.get().decompressed_bytes_max;
+        let mut max = None;
+        let visit = async |header: &BatchHeader, batch: &[u8]| {
+            let of_batch = if header.base_offset >= start {
+                (header.records_count > 0).then_some(header.max_timestamp)
+            } else {
+                let search = |bytes_max| max_timestamp_record(batch, start, bytes_max);
+                let found = search_batch(bytes_max, search).await?;
+                found.map(|record| record.timestamp)
+            };
+            max = max.max(of_batch);
+            Ok(max.filter(|max| *max >= segment_max))
+        };
+        self.walk_segment(base, start, visit).await?;
+        Ok(max)
     }
 
     /// Caches the largest timestamps of the sealed segments, at least up to the first that reaches
@@ -188,51 +257,66 @@ impl Log {
             .and_then(|segment| segment.index.max_timestamp()))
     }
 
-    /// Walks over the batches of a segment from the index's boundary on.
+    /// The offset before which no record of a segment reaches `timestamp`, according to its index.
+    async fn first_candidate(&self, base: i64, timestamp: i64) -> Result<Option<i64>, ReadError> {
+        let look_up = async |segment| self.look_up(segment, IndexKey::Timestamp(timestamp)).await;
+        let entry = self.read_consistently(base, look_up).await?;
+        Ok(entry.map(|entry| base + i64::from(entry.offset_delta)))
+    }
+
     async fn search_segment(
         &self,
         base: i64,
         timestamp: i64,
     ) -> Result<Option<TimestampOffset>, ReadError> {
-        let look_up = async |segment| self.look_up(segment, IndexKey::Timestamp(timestamp)).await;
-        let Some(entry) = self.read_consistently(base, look_up).await? else {
+        let Some(candidate) = self.first_candidate(base, timestamp).await? else {
             return Ok(None);
         };
-        let (mut offset, end) = {
-            let state = self.state.borrow();
-            let end = state
-                .end_of(state.segment_of(base))
-                .min(self.high_watermark.get());
-            (base + i64::from(entry.offset_delta), end)
-        };
         let start = self.start_offset();
-        offset = offset.max(start);
+        let bytes_max = self.config.get().decompressed_bytes_max;
+        let visit = async |header: &BatchHeader, batch: &[u8]| {
+            if header.max_timestamp < timestamp {
+                return Ok(None);
+            }
+            let search = |bytes_max| first_at_or_after(batch, timestamp, start, bytes_max);
+            let found = search_batch(bytes_max, search).await?;
+            Ok(found.map(|found| TimestampOffset {
+                offset: found.offset,
+                timestamp: found.timestamp,
+                leader_epoch: header.partition_leader_epoch,
+            }))
+        };
+        self.walk_segment(base, candidate.max(start), visit).await
+    }
+
+    /// Visits the committed batches of a segment from `offset` on, until `visit` returns a value.
+    async fn walk_segment<T>(
+        &self,
+        base: i64,
+        mut offset: i64,
+        mut visit: impl AsyncFnMut(&BatchHeader, &[u8]) -> Result<Option<T>, BatchError>,
+    ) -> Result<Option<T>, ReadError> {
+        let end = {
+            let state = self.state.borrow();
+            let segment_end = state.end_of(state.segment_of(base));
+            segment_end.min(self.high_watermark.get())
+        };
         while offset < end {
             let slice = self.read(offset, READ_BYTES, end, true).await?;
             let bytes = slice.to_vec(&self.store.ring, &self.store.pool).await?;
             let before = offset;
             for (position, header, batch) in BatchIter::new(&bytes) {
-                if header.max_timestamp >= timestamp {
-                    let unreadable = || match check_crc(batch, &header) {
-                        Ok(()) => ReadError::Unsearchable {
-                            base_offset: header.base_offset,
-                        },
-                        Err(_) => ReadError::Corrupt {
-                            segment_base: base,
-                            position: position as u64,
-                        },
-                    };
-                    let bytes_max = self.config.get().decompressed_bytes_max;
-                    let found = search_batch(batch, timestamp, start, bytes_max)
-                        .await
-                        .map_err(|_| unreadable())?;
-                    if let Some(found) = found {
-                        return Ok(Some(TimestampOffset {
-                            offset: found.offset,
-                            timestamp: found.timestamp,
-                            leader_epoch: header.partition_leader_epoch,
-                        }));
-                    }
+                let unreadable = |_| match check_crc(batch, &header) {
+                    Ok(()) => ReadError::Unsearchable {
+                        base_offset: header.base_offset,
+                    },
+                    Err(_) => ReadError::Corrupt {
+                        segment_base: base,
+                        position: position as u64,
+                    },
+                };
+                if let Some(found) = visit(&header, batch).await.map_err(unreadable)? {
+                    return Ok(Some(found));
                 }
                 offset = header.next_offset();
             }
