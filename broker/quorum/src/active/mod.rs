@@ -4,6 +4,7 @@
 //! Each request is handled against the state that earlier requests produced, so it does not wait for their
 //! commit.
 
+mod batching;
 pub(crate) mod call;
 mod client_requests;
 mod decision_log;
@@ -13,7 +14,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use config::access::AccessSettings;
 use controller::broker_changes::{fail_over, shut_down_local_broker};
 use controller::periodic_tasks::PeriodicTasks;
@@ -229,8 +229,10 @@ impl ActiveController {
         self.proposed = Arc::new(delta.finish().0);
         let version = self.proposed.metadata_version();
         let mut batches = Vec::new();
-        for chunk in records.chunks(codec::BATCH_RECORDS_MAX) {
-            let encoded: Vec<Bytes> = chunk.iter().map(|record| record.encode(version)).collect();
+        let mut rest = records;
+        while !rest.is_empty() {
+            let encoded = batching::next_batch(rest, version);
+            rest = &rest[encoded.len()..];
             batches.extend(codec::encode(&encoded, self.end, clock::now_ms()));
             self.end = batches.last().map_or(self.end, Batch::end);
         }

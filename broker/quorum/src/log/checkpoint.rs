@@ -11,6 +11,8 @@ use raft::{Position, Quorum};
 use crate::log::voters::{apply_control_record, quorum_records};
 
 const BATCH_RECORDS: usize = 1_000;
+/// A batch ends with the record that reaches this size, because brokers reject very large batches.
+const BATCH_BYTES: usize = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
@@ -93,6 +95,9 @@ pub(crate) fn encode(
         for record in records.by_ref().take(BATCH_RECORDS) {
             builder.append(timestamp, None, Some(&record.encode(metadata_version)), &[]);
             offset += 1;
+            if builder.size_bytes() >= BATCH_BYTES {
+                break;
+            }
         }
         bytes.extend_from_slice(&builder.build());
     }
