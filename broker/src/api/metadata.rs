@@ -17,9 +17,6 @@ use crate::api::topics::may_create;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::internal_topic;
 
-/// The maximum number of topics that one request may auto-create. The others are reported as unknown, and the
-/// client retries.
-const TOPICS_CREATED_MAX: usize = 100;
 /// A response with more partitions waits while the unsent responses of its shard exceed their limit.
 const PARTITIONS_MANY: usize = 1_000;
 /// Stands for the controller's default.
@@ -139,7 +136,6 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
             internal_topic::ensure(shard, internal).await;
         }
     }
-    missing.truncate(TOPICS_CREATED_MAX);
     if missing.is_empty() || super::topics::memory_refusal().is_some() {
         return;
     }
@@ -158,5 +154,5 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
         replication_factor,
         ..Default::default()
     });
-    create_on_first_use(call, topics.collect()).await;
+    create_on_first_use(call, topics).await;
 }

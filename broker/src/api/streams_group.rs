@@ -20,6 +20,7 @@ use crate::api::common::group_coordinator;
 use crate::api::common::group_descriptions::describe_all;
 use crate::api::topics;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::shard::topic_creation::Creation;
 
 /// Earlier clients fail on this status.
 const MISSING_CLIENT_TAGS_FROM_VERSION: i16 = 1;
@@ -101,20 +102,14 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
     if let Some(reason) = topics::memory_refusal() {
         return Err(reason);
     }
-    let created = forwarding::create_on_first_use(call, topics)
-        .await
-        .ok_or("The controller has not responded yet.")?;
-    match created
-        .topics
-        .into_iter()
-        .find(|topic| ![0, ErrorCode::TopicAlreadyExists.code()].contains(&topic.error_code))
-    {
-        Some(topic) => Err(format!(
+    match forwarding::create_on_first_use(call, topics).await {
+        Creation::Complete => Ok(()),
+        Creation::Pending => Err("The controller has not responded yet.".to_owned()),
+        Creation::Failed(topic) => Err(format!(
             "Creation failed: {} ({:.500}).",
             topic.name,
             topic.error_message.unwrap_or_default()
         )),
-        None => Ok(()),
     }
 }
 

@@ -45,7 +45,7 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
     let send = async move |shard: &Shard, request| {
         create(shard, &owned, replication_factor, request).await
     };
-    topic_creation::create(shard, vec![topic], send).await;
+    topic_creation::create(shard, [topic], 0, send).await;
     shard.image().topic(wanted.name).map(Arc::clone)
 }
 

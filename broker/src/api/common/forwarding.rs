@@ -9,12 +9,14 @@ use std::time::Duration;
 use protocol::api_key::ApiKey;
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
-use protocol::messages::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
+use protocol::messages::{CreatableTopic, CreateTopicsRequest};
 use quorum::{ControlResponse, ControllerApi};
 use security::principal::Requester;
 
 use crate::api::common::error_responses::ErrorResponse;
+use crate::api::topics::memory_refusal;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::shard::topic_creation::Creation;
 use crate::shard::{Shard, topic_creation};
 
 pub(crate) async fn forward<R: ControllerApi + ErrorResponse>(
@@ -41,13 +43,19 @@ pub(crate) async fn send_to_controller<R: ControllerApi>(
 /// As in Kafka, the controller rejects what exceeds the mutation quota, and the connection is not throttled.
 pub(crate) async fn create_on_first_use(
     call: &Call,
-    topics: Vec<CreatableTopic>,
-) -> Option<CreateTopicsResponse> {
+    topics: impl IntoIterator<Item = CreatableTopic>,
+) -> Creation {
     let requester = requester(call);
+    // The request that is being sent has a copy of the client id.
+    let send_bytes = 2 * requester.client_id.as_ref().map_or(0, String::len);
     let send = async move |shard: &Shard, request| {
+        // The earlier parts of a large creation may have used up the memory.
+        if memory_refusal().is_some() {
+            return None;
+        }
         let response = shard
             .send_to_controller_as(
-                requester,
+                requester.clone(),
                 None,
                 request,
                 ApiKey::CreateTopics.versions().max,
@@ -64,7 +72,7 @@ pub(crate) async fn create_on_first_use(
         }
         Some(response)
     };
-    topic_creation::create(&call.connection.shard, topics, send).await
+    topic_creation::create(&call.connection.shard, topics, send_bytes, send).await
 }
 
 fn requester(call: &Call) -> Requester {
