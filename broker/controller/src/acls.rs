@@ -21,6 +21,9 @@ use protocol::releases::name_of;
 
 use super::{OPERATION_RECORDS_MAX, Outcome, Random};
 
+/// Limits the memory for ACLs that a `DeleteAcls` response lists again because further filters match them.
+const REPEATED_BYTES_MAX: usize = 32 << 20;
+
 /// Creates ACLs. One that already exists succeeds without a new record.
 pub fn create_acls(
     image: &ClusterImage,
@@ -161,7 +164,9 @@ pub fn delete_acls(
     image: &ClusterImage,
     request: &DeleteAclsRequest,
 ) -> Outcome<DeleteAclsResponse> {
-    let (mut ids, mut listed, mut response) = (BTreeSet::new(), 0, DeleteAclsResponse::default());
+    let mut ids = BTreeSet::new();
+    let mut repeated_bytes = 0;
+    let mut response = DeleteAclsResponse::default();
     for filter in &request.filters {
         let mut result = DeleteAclsFilterResult {
             error_message: None,
@@ -172,17 +177,14 @@ pub fn delete_acls(
             result.error_message = Some(format!("Unknown {part}."));
         } else {
             let found = matching(&image.acls, filter);
-            listed += found.len();
-            if listed > OPERATION_RECORDS_MAX {
-                let text = format!(
-                    "The filters match more than {OPERATION_RECORDS_MAX} ACLs; delete them in parts."
-                );
-                return (
-                    Vec::new(),
-                    delete_acls_error(request, ApiError::new(ErrorCode::InvalidRequest, text)),
-                );
+            for acl in &found {
+                if !ids.insert(acl.id) {
+                    repeated_bytes += listed_bytes(acl);
+                }
             }
-            ids.extend(found.iter().map(|acl| acl.id));
+            if let Err(error) = check_deletion_size(ids.len(), repeated_bytes) {
+                return (Vec::new(), delete_acls_error(request, error));
+            }
             result.matching_acls = found.into_iter().map(deleted).collect();
         }
         response.filter_results.push(result);
@@ -193,6 +195,25 @@ pub fn delete_acls(
             .collect(),
         response,
     )
+}
+
+fn check_deletion_size(acls: usize, repeated_bytes: usize) -> Result<(), ApiError> {
+    let text = if acls > OPERATION_RECORDS_MAX {
+        format!("The filters match more than {OPERATION_RECORDS_MAX} ACLs; delete them in parts.")
+    } else if repeated_bytes > REPEATED_BYTES_MAX {
+        "The filters match the same ACLs too many times; use fewer filters.".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(ErrorCode::InvalidRequest, text))
+}
+
+/// The memory of an ACL in a `DeleteAcls` response.
+fn listed_bytes(acl: &Acl) -> usize {
+    size_of::<DeleteAclsMatchingAcl>()
+        + acl.resource_name.len()
+        + acl.principal.len()
+        + acl.host.len()
 }
 
 fn unknown_part(filter: &DeleteAclsFilter) -> Option<&'static str> {

@@ -45,7 +45,7 @@ pub fn alter_partition_reassignments(
                 Err(ApiError::new(ErrorCode::InvalidRequest, text))
             };
             let error = match result {
-                Ok(_) if records.len() >= OPERATION_RECORDS_MAX => ApiError::too_large(),
+                Ok(Some(_)) if records.len() >= OPERATION_RECORDS_MAX => ApiError::too_large(),
                 Ok(record) => {
                     records.extend(record);
                     ApiError::from(ErrorCode::None)

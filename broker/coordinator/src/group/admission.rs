@@ -32,7 +32,8 @@ impl Groups {
     ) -> bool {
         let is_admitted = || match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Classic(group)) => {
-                group.member_count() < ADMITTED_MEMBERS_MAX || group.knows(member_id, instance_id)
+                let size = group.member_count() + group.pending_count();
+                size < ADMITTED_MEMBERS_MAX || group.knows(member_id, instance_id)
             }
             Some(Kind::Consumer(group)) => {
                 group.member_count() < ADMITTED_MEMBERS_MAX
@@ -75,6 +76,22 @@ mod tests {
         harness.groups.refuse_new_state(true);
         assert!(!harness.groups.refuses_member(GROUP, "", None));
         assert!(harness.groups.refuses_member("new", "", None));
+    }
+
+    #[test]
+    fn only_memory_limits_pending_members() {
+        let mut harness = Harness::new();
+        let first_join = |harness: &mut Harness| {
+            let mut request = joining();
+            request.needs_known_id = true;
+            let join = harness.join(request);
+            harness.joined(join).error_code
+        };
+        for _ in 0..=10_000 {
+            assert_eq!(first_join(&mut harness), ErrorCode::MemberIdRequired.code());
+        }
+        harness.groups.refuse_new_state(true);
+        assert_eq!(first_join(&mut harness), OUT_OF_MEMORY.code());
     }
 
     #[test]

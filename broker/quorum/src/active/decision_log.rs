@@ -3,6 +3,7 @@
 
 use controller::periodic_tasks::PeriodicTask;
 use protocol::api_key::ApiKey;
+use protocol::error_code::ErrorCode;
 use security::audit::one_line;
 use security::principal::Requester;
 
@@ -55,6 +56,22 @@ pub(super) fn log_exceeded_limit(response: &ControlResponse) {
             topic = one_line(&topic),
             reason,
             "rejected new partitions; request fewer, delete topics, or raise the limit if every node has the memory"
+        );
+    } else if let ControlResponse::CreateDelegationToken(response) = response
+        && response.error_code == ErrorCode::InvalidRequest.code()
+    {
+        tracing::warn!(
+            "rejected a delegation token whose principals are too long; name fewer renewers"
+        );
+    } else if let ControlResponse::DeleteAcls(response) = response
+        && let Some(failed) = response
+            .filter_results
+            .iter()
+            .find(|result| result.error_code != 0)
+    {
+        tracing::warn!(
+            reason = failed.error_message,
+            "rejected the deletion of ACLs"
         );
     }
 }

@@ -16,8 +16,6 @@ use crate::group::timer_queue::TimerKind;
 /// A new member cannot send heartbeats while its join waits, so a client that has given up goes
 /// unnoticed. Its join fails after this time, and a client that is still alive rejoins.
 const NEW_MEMBER_JOIN_TIME: Duration = Duration::from_mins(5);
-/// The maximum number of pending members. Further joins are rejected.
-const PENDING_MEMBERS_MAX: usize = 10_000;
 
 /// A `JoinGroup` request, with the identity of its client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,9 +123,6 @@ impl ClassicGroup {
     }
 
     fn add_pending_member(&mut self, request: &JoinRequest, context: &mut Context<'_>) {
-        if self.pending.len() >= PENDING_MEMBERS_MAX {
-            return context.fail_join(request.token, "", ErrorCode::GroupMaxSizeReached);
-        }
         let id: MemberId = request.fresh_id.as_str().into();
         let mut session = Session::default();
         let time = millis(request.session_timeout_ms);

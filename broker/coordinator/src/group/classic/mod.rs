@@ -200,6 +200,11 @@ impl ClassicGroup {
         self.state
     }
 
+    /// The number of members that have been given an id and have not joined with it yet.
+    pub(crate) fn pending_count(&self) -> usize {
+        self.pending.len()
+    }
+
     /// Whether this is a member, a pending member or a static member's instance.
     pub(crate) fn knows(&self, member_id: &str, instance_id: Option<&str>) -> bool {
         self.members.contains_key(member_id)

@@ -1,5 +1,5 @@
 //! Derives the tasks of a topology and the partition counts of its internal topics from the
-//! existing topics. Pure.
+//! existing topics. Pure, but for a log line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -18,8 +18,6 @@ use crate::group::common::metadata_hash::hash_topics;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
-/// The longest supported chain of repartition topics. Each link takes one pass over the topology.
-const DEPTH_MAX: usize = 200;
 
 #[derive(Debug, Default)]
 pub(super) struct Layout {
@@ -137,7 +135,12 @@ impl Layout {
         let task_counts = subtopologies
             .values()
             .map(|part| part.tasks.unsigned_abs() as usize);
-        if task_counts.sum::<usize>() > TASKS_MAX {
+        let tasks = task_counts.sum::<usize>();
+        if tasks > TASKS_MAX {
+            tracing::warn!(
+                tasks,
+                "rejected a streams topology with more than {TASKS_MAX} tasks"
+            );
             return Err(LayoutError::Invalid(
                 "The topology has more tasks than a group may have.",
             ));
@@ -217,20 +220,7 @@ fn add_repartition_counts<'t>(
             .filter(|topic| topic.partitions != 0)
             .map(|topic| (topic.name.as_str(), topic.partitions)),
     );
-    for _ in 0..DEPTH_MAX {
-        let known = counts.len();
-        for subtopology in all {
-            let Some(count) = max_input_partitions(subtopology, counts) else {
-                continue;
-            };
-            for sink in &subtopology.repartition_sink_topics {
-                counts.entry(sink).or_insert(count);
-            }
-        }
-        if counts.len() == known {
-            break;
-        }
-    }
+    propagate_counts(all, counts);
     let is_known = repartitions().all(|topic| {
         counts
             .get(topic.name.as_str())
@@ -242,6 +232,36 @@ fn add_repartition_counts<'t>(
     Err(LayoutError::Invalid(
         "A repartition topic has no number of partitions: nothing writes it, or the topology has a loop.",
     ))
+}
+
+/// Gives each sink the task count of its first writer. The order is that of repeated passes over the subtopologies, but
+/// each subtopology is visited only once: in the first pass that finds one of its inputs with a count.
+fn propagate_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) {
+    let mut readers: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    // Pairs of a pass and the index of a subtopology.
+    let mut due = BTreeSet::new();
+    let mut scheduled = BTreeSet::new();
+    for (index, subtopology) in all.iter().enumerate() {
+        for input in inputs(subtopology) {
+            readers.entry(input).or_default().push(index);
+            if counts.contains_key(input) && scheduled.insert(index) {
+                due.insert((0, index));
+            }
+        }
+    }
+    while let Some((pass, index)) = due.pop_first() {
+        let Some(count) = max_input_partitions(&all[index], counts) else {
+            continue;
+        };
+        for sink in &all[index].repartition_sink_topics {
+            counts.entry(sink).or_insert(count);
+            for reader in readers.remove(sink.as_str()).unwrap_or_default() {
+                if scheduled.insert(reader) {
+                    due.insert((pass + usize::from(reader < index), reader));
+                }
+            }
+        }
+    }
 }
 
 /// Enforces co-partitioning: joined topics must have the same partition count, and repartition
