@@ -1,6 +1,6 @@
 //! Checks an election against the metadata before and after it, independently of the controller's rules.
 
-use metadata::image::directories::standby_id;
+use metadata::image::directories::{corrupt_id, standby_id};
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 
 pub(crate) fn is_unclean(before: &PartitionImage, after: &PartitionImage) -> bool {
@@ -17,7 +17,9 @@ pub(crate) fn passes_over_complete_replica(
         image.is_active(*broker)
             && after.directory(*broker).is_some_and(|directory| {
                 let registration = &image.brokers[broker];
-                registration.has_online(directory) || registration.has_online(standby_id(directory))
+                [directory, corrupt_id(directory), standby_id(directory)]
+                    .into_iter()
+                    .any(|id| registration.has_online(id))
             })
     };
     (after.leader == NO_LEADER || is_unclean(before, after)) && before.isr.iter().any(could_lead)

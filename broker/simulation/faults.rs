@@ -174,11 +174,12 @@ impl Cluster<'_> {
         node.starts_at = Some(until);
     }
 
-    fn break_disk(&mut self, broker: MachineId, directory: usize, fault: DiskFault) {
+    pub(crate) fn break_disk(&mut self, broker: MachineId, directory: usize, fault: DiskFault) {
         self.env.world.coverage.count(match fault {
             DiskFault::Failed => "disks failed",
             DiskFault::Full => "disks full",
             DiskFault::BelowReserve => "disks below their reserve",
+            DiskFault::AtReserve => "disks without room for a copy",
             DiskFault::Hung => "disks hung",
         });
         self.node(broker).machine.host.break_disk(directory, fault);

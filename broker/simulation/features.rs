@@ -9,6 +9,7 @@ use super::clients::transaction::LAST_EPOCH;
 use super::clients::transactional_producer;
 use super::corruption::{Corruption, CorruptionKind};
 use super::host::{DiskFault, Stop};
+use super::lasting_faults::{Condition, LastingFaults};
 use super::plan::{
     AFTERMATH, EXPIRING, Fault, OUTPUT, Plan, Planned, RELAXED, ReplicaDamage, START, Setting,
     TABLE, TopicPlan, UNCLEAN, millis,
@@ -47,6 +48,7 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("expiring-topic", 150, expiring_topic),
     ("quotas", 200, quotas),
     ("maintenance", 250, maintenance),
+    ("lasting-faults", 250, lasting_faults),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
@@ -263,6 +265,22 @@ fn outage(plan: &mut Plan, random: &mut Random) {
         _ => disk_fault(plan, random, broker),
     };
     plan.outage = Some((broker, fault));
+}
+
+fn lasting_faults(plan: &mut Plan, random: &mut Random) {
+    let conditions = [
+        Condition::Healthy,
+        Condition::InMaintenance,
+        Condition::InMaintenance,
+        Condition::Full,
+    ];
+    plan.topics[0].has_short_segments = true;
+    plan.lasting_faults = Some(LastingFaults {
+        is_leader_corrupt: random.chance(500),
+        conditions: (0..plan.brokers)
+            .map(|_| random.choose(&conditions))
+            .collect(),
+    });
 }
 
 fn consumer_with_rack(plan: &mut Plan, random: &mut Random) {

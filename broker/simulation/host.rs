@@ -29,8 +29,8 @@ pub(crate) const LOG_DIRS: [&str; 2] = ["/simulated-disk-0", "/simulated-disk-1"
 /// How long an operation of a healthy disk takes, in microseconds.
 pub(crate) const USUAL_LATENCY: (u64, u64) = (20, 400);
 
-/// A quarter of the default reserve.
-const BELOW_RESERVE_BYTES: u64 = 64 << 20;
+/// The default of `millrace.disk.reserve.bytes`.
+const RESERVE_BYTES: u64 = 256 << 20;
 
 /// What is wrong with the device of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,8 @@ pub(crate) enum DiskFault {
     Full,
     /// Operations succeed, but the free space is below the reserve.
     BelowReserve,
+    /// Only the reserve is free, so appends are accepted, but no copy fits.
+    AtReserve,
     /// Operations of the ring do not complete.
     Hung,
 }
@@ -209,7 +211,10 @@ impl State {
                 return -libc::EIO;
             }
             Some(DiskFault::Full) if self.disk.needs_space(&request) => return -libc::ENOSPC,
-            Some(DiskFault::BelowReserve | DiskFault::Full | DiskFault::Hung) | None => {}
+            Some(
+                DiskFault::BelowReserve | DiskFault::AtReserve | DiskFault::Full | DiskFault::Hung,
+            )
+            | None => {}
         }
         let is_open = matches!(request, Request::Open { .. });
         let opened_in = is_open.then(|| self.directory_of(&request)).flatten();
@@ -304,8 +309,11 @@ impl Simulator for Host {
 
     fn free_bytes(&self, path: &Path) -> Option<u64> {
         let directory = LOG_DIRS.iter().position(|dir| path.starts_with(dir))?;
-        (self.state.borrow().faults.get(&directory) == Some(&DiskFault::BelowReserve))
-            .then_some(BELOW_RESERVE_BYTES)
+        match self.state.borrow().faults.get(&directory)? {
+            DiskFault::BelowReserve => Some(RESERVE_BYTES / 4),
+            DiskFault::AtReserve => Some(RESERVE_BYTES),
+            DiskFault::Failed | DiskFault::Full | DiskFault::Hung => None,
+        }
     }
 
     fn file_len(&self, file: i32) -> u64 {

@@ -26,7 +26,7 @@
 //! | `CompleteReplicaLeads` | no partition is without a leader or has an unclean election while a member of its ISR runs and has its files |
 //! | `ReserveStaysFree` | no replica of a user's topic keeps growing on a disk below its reserve |
 //! | `HealthReportsRefusals` | if a leader refuses writes for 3 s, its status or the metadata has the cause |
-//! | `EpochsStandStill` | within 60 s after the recovery, an interval of the periodic elections passes without a new leader epoch |
+//! | `EpochsStandStill` | within 60 s after the recovery, and also while corruption, full disks and maintenance last, an interval of the periodic elections passes without a new leader epoch |
 //! | `CompactionCompletes` | within 60 s after that, every replica completes rounds of compaction although retention is always due |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |

@@ -22,6 +22,7 @@ mod healing;
 mod host;
 mod invariants;
 mod last_epochs;
+mod lasting_faults;
 mod liveness;
 mod machine;
 mod network;

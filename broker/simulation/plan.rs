@@ -8,6 +8,7 @@ use super::clients::consumer::ConsumerConfig;
 use super::corruption::Corruption;
 use super::features;
 use super::host::{DiskFault, Stop};
+use super::lasting_faults::LastingFaults;
 use super::network::NetworkLatency;
 use super::random::Random;
 use super::settings::Tuning;
@@ -229,6 +230,8 @@ pub(crate) struct Plan {
     pub(crate) workload: Workload,
     /// A fault of one broker that comes when the cluster has recovered, and lasts until the others have taken over.
     pub(crate) outage: Option<(MachineId, Fault)>,
+    /// They come after that, and last until leadership has come to rest.
+    pub(crate) lasting_faults: Option<LastingFaults>,
     /// With its earliest time.
     pub(crate) corruption: Option<(Duration, Corruption)>,
 }
@@ -291,6 +294,7 @@ impl Plan {
             tuning: Tuning::default(),
             workload: Workload::default(),
             outage: None,
+            lasting_faults: None,
             corruption: None,
         }
     }

@@ -1,4 +1,4 @@
-//! Checks that the work of a recovered cluster ends: leaders stay where they are, and rounds of compaction complete.
+//! Checks that the work of a cluster ends: leaders stay where they are, and rounds of compaction complete.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

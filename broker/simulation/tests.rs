@@ -17,8 +17,9 @@ use runtime::extent::{ExtentPool, PoolOptions};
 use super::controller::CONTROLLERS;
 use super::host::Stop;
 use super::invariants::Violation;
+use super::lasting_faults::{Condition, LastingFaults};
 use super::phases::{self, Report};
-use super::plan::{Fault, Plan, Planned};
+use super::plan::{Fault, Plan, Planned, START, TopicPlan};
 use super::seeds;
 use super::shrink::shrink;
 
@@ -203,6 +204,43 @@ fn survives(faults: &[(u64, u64, Fault)]) {
             ..Plan::basic(seed)
         };
         assert_eq!(run(&plan, &pool).violation, None);
+    }
+}
+
+/// The corrupt replica has no room for a copy. As the former leader it is also the preferred one.
+#[test]
+fn leadership_comes_to_rest_beside_a_corrupt_replica() {
+    let pool = pool();
+    for (others, outcome) in [
+        (Condition::Healthy, "healthy leaders of a corrupt follower"),
+        (
+            Condition::InMaintenance,
+            "leaders in maintenance of a corrupt follower",
+        ),
+        (Condition::Full, "corrupt leaders at rest"),
+    ] {
+        for is_leader_corrupt in [false, true] {
+            let plan = Plan {
+                brokers: 3,
+                topics: vec![TopicPlan {
+                    replicas: 2,
+                    ..TopicPlan::with_one_partition("topic-0", 1)
+                }],
+                transforms: Vec::new(),
+                moves: 0,
+                faults: Vec::new(),
+                end: 3 * START,
+                lasting_faults: Some(LastingFaults {
+                    is_leader_corrupt,
+                    conditions: vec![others; 3],
+                }),
+                ..Plan::basic(0)
+            };
+            let report = run(&plan, &pool);
+            assert_eq!(report.violation, None, "{:?}", plan.lasting_faults);
+            let is_reached = report.coverage.contains_key(outcome);
+            assert!(is_reached, "{:?}: {report:?}", plan.lasting_faults);
+        }
     }
 }
 

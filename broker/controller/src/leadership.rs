@@ -2,8 +2,11 @@
 //! the other. Pure.
 //!
 //! The order applies among replicas that have every committed record. Any of those is preferred to an unclean election.
+//!
+//! A leader hands over only to a replica that comes before it in this order. As a follower it then records its fault in its
+//! directory id, so no election returns leadership to it while the fault lasts.
 
-use metadata::image::directories::standby_id;
+use metadata::image::directories::{corrupt_id, standby_id};
 use metadata::image::{ClusterImage, PartitionImage};
 use protocol::types::Uuid;
 
@@ -14,8 +17,21 @@ use crate::replication_rules::brokers_in_maintenance;
 pub(crate) enum Preference {
     Ready,
     InMaintenance,
+    /// It accepts writes, but some of its records cannot be read.
+    Corrupt,
     /// Its disk is full or hangs, so it may serve only reads.
     Standby,
+}
+
+impl Preference {
+    /// The directory of a replica with this preference that the metadata has under `assigned`.
+    pub(crate) fn actual_directory(self, assigned: Uuid) -> Uuid {
+        match self {
+            Self::Ready | Self::InMaintenance => assigned,
+            Self::Corrupt => corrupt_id(assigned),
+            Self::Standby => standby_id(assigned),
+        }
+    }
 }
 
 /// Returns `None` if the replica cannot lead, because its broker is not active or its directory is offline.
@@ -30,9 +46,9 @@ pub(crate) fn preference(
         .get(&broker)
         .filter(|found| found.is_active())?;
     if !registration.has_online(directory) {
-        registration
-            .has_online(standby_id(directory))
-            .then_some(Preference::Standby)
+        [Preference::Corrupt, Preference::Standby]
+            .into_iter()
+            .find(|found| registration.has_online(found.actual_directory(directory)))
     } else if in_maintenance.contains(&broker) {
         Some(Preference::InMaintenance)
     } else {
@@ -42,10 +58,21 @@ pub(crate) fn preference(
 
 #[must_use]
 pub fn is_on_standby(image: &ClusterImage, partition: &PartitionImage, broker: i32) -> bool {
-    partition
-        .directory(broker)
-        .and_then(|directory| preference(image, &[], broker, directory))
-        == Some(Preference::Standby)
+    recorded_preference(image, partition, broker) == Some(Preference::Standby)
+}
+
+#[must_use]
+pub fn is_corrupt(image: &ClusterImage, partition: &PartitionImage, broker: i32) -> bool {
+    recorded_preference(image, partition, broker) == Some(Preference::Corrupt)
+}
+
+/// The preference by the replica's directory id alone.
+fn recorded_preference(
+    image: &ClusterImage,
+    partition: &PartitionImage,
+    broker: i32,
+) -> Option<Preference> {
+    preference(image, &[], broker, partition.directory(broker)?)
 }
 
 /// The replica that the controller would elect instead of `broker`, if it could accept writes.
@@ -61,6 +88,16 @@ pub fn successor(image: &ClusterImage, partition: &PartitionImage, broker: i32) 
         preference(image, &in_maintenance, id, partition.directory(id)?)
     })?;
     (found < Preference::Standby).then_some(replica)
+}
+
+/// Like [`successor`], for a corrupt leader, which gains nothing from another corrupt one.
+#[must_use]
+pub fn intact_successor(
+    image: &ClusterImage,
+    partition: &PartitionImage,
+    broker: i32,
+) -> Option<i32> {
+    successor(image, partition, broker).filter(|id| !is_corrupt(image, partition, *id))
 }
 
 /// The first of the candidates with the best preference.

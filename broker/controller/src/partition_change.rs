@@ -4,7 +4,6 @@
 
 use std::iter;
 
-use metadata::image::directories::standby_id;
 use metadata::image::{NO_LEADER, PartitionImage};
 use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::types::Uuid;
@@ -266,12 +265,16 @@ impl<'a> PartitionChange<'a> {
             } else {
                 record.leader
             };
-            // A leader is never on standby: clients would see it as offline, and a failure of its directory would not find it.
+            // A leader always has the id of its actual directory. Otherwise clients would see it as offline, and a failure of
+            // that directory would not find it.
             let directory_of = |&replica: &i32| {
-                if replica == leader && self.preference(replica) == Some(Preference::Standby) {
-                    standby_id(self.directory(replica))
+                let assigned = self.directory(replica);
+                if replica == leader
+                    && let Some(preference) = self.preference(replica)
+                {
+                    preference.actual_directory(assigned)
                 } else {
-                    self.directory(replica)
+                    assigned
                 }
             };
             let directories: Vec<Uuid> = replicas.map(directory_of).collect();

@@ -93,10 +93,13 @@ fn assign(
     let mut change = rules.change(partition, rules.topic_rules(topic));
     change.moved = Some((broker, directory));
     let registration = rules.image.brokers.get(&broker);
-    // The request may have been delayed until the replica is the last one that can serve.
-    let is_needed = rules.preference(broker, directory) == Some(Preference::Standby)
-        && successor(rules.image, partition, broker).is_none();
-    if !is_needed && !registration.is_some_and(|broker| broker.has_online(directory)) {
+    let stays_in_isr = match rules.preference(broker, directory) {
+        Some(Preference::Ready | Preference::InMaintenance | Preference::Corrupt) => true,
+        // The request may have been delayed until the replica is the last one that can serve.
+        Some(Preference::Standby) => successor(rules.image, partition, broker).is_none(),
+        None => registration.is_some_and(|broker| broker.has_online(directory)),
+    };
+    if !stays_in_isr {
         change.isr = without(&partition.isr, &[broker]);
     }
     if directory == directories::LOST {

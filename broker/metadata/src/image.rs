@@ -231,6 +231,23 @@ pub mod directories {
         Uuid::from_u128(directory.to_u128() ^ u128::from(u32::MAX))
     }
 
+    /// Like [`standby_id`], for a corrupt replica that cannot be replicated again yet. It accepts writes, so Millrace's
+    /// controller keeps it in the ISR, and prefers it to one on standby.
+    pub fn corrupt_id(directory: Uuid) -> Uuid {
+        Uuid::from_u128(directory.to_u128() ^ u128::from(u16::MAX))
+    }
+
+    /// The ids under which the metadata may have a replica that is in `directory`. The reverse holds too: if the metadata
+    /// has a replica under `directory`, it is in one of these.
+    pub fn aliases(directory: Uuid) -> [Uuid; 4] {
+        [
+            directory,
+            withdrawn_id(directory),
+            standby_id(directory),
+            corrupt_id(directory),
+        ]
+    }
+
     /// Ids below this value are reserved.
     pub const RESERVED: u128 = 100;
 }

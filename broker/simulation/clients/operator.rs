@@ -11,6 +11,7 @@ use protocol::messages::incremental_alter_configs_request::{
 use protocol::messages::{AlterClientQuotasRequest, IncrementalAlterConfigsRequest};
 
 use super::Client;
+use crate::simulation::world::MachineId;
 
 const BROKER_RESOURCE: i8 = 4;
 const PAUSE_MS: (u64, u64) = (500, 3_000);
@@ -51,21 +52,25 @@ pub(crate) async fn change_maintenance(client: Rc<Client>) {
             .brokers
             .iter()
             .filter(|_| client.random.borrow_mut().chance(350));
-        let config = AlterableConfig {
-            name: MAINTENANCE_BROKERS.to_owned(),
-            value: Some(Vec::from_iter(chosen.map(ToString::to_string)).join(",")),
-            ..Default::default()
-        };
-        let resource = AlterConfigsResource {
-            resource_type: BROKER_RESOURCE,
-            resource_name: String::new(),
-            configs: vec![config],
-        };
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![resource],
-            validate_only: false,
-        };
-        client.call(client.any_broker(), &request).await;
+        set_maintenance(&client, &Vec::from_iter(chosen.copied())).await;
         client.pause(PAUSE_MS).await;
     }
+}
+
+pub(crate) async fn set_maintenance(client: &Client, brokers: &[MachineId]) {
+    let config = AlterableConfig {
+        name: MAINTENANCE_BROKERS.to_owned(),
+        value: Some(Vec::from_iter(brokers.iter().map(ToString::to_string)).join(",")),
+        ..Default::default()
+    };
+    let resource = AlterConfigsResource {
+        resource_type: BROKER_RESOURCE,
+        resource_name: String::new(),
+        configs: vec![config],
+    };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        validate_only: false,
+    };
+    client.call(client.any_broker(), &request).await;
 }

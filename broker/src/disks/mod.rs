@@ -23,7 +23,7 @@ use config::Settings;
 use foldhash::HashMap;
 use host::log_dir::LogDir;
 use metadata::image::PartitionImage;
-use metadata::image::directories::{standby_id, withdrawn_id};
+use metadata::image::directories::aliases;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
@@ -144,8 +144,7 @@ impl Disks {
 
     /// Returns the index of the directory with this id from the metadata.
     fn with_id(&self, id: Uuid) -> Option<usize> {
-        let is_match =
-            |dir_id: &Uuid| [*dir_id, withdrawn_id(*dir_id), standby_id(*dir_id)].contains(&id);
+        let is_match = |dir_id: &Uuid| aliases(*dir_id).contains(&id);
         let mut all = self.all.iter();
         all.position(|disk| disk.dir.id.get().is_some_and(is_match))
     }

@@ -180,7 +180,10 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
     // A follower whose disk has just failed was caught up a moment ago, but it will not fetch again.
     let is_isr_eligible = |follower| {
         let assignment = topic.partition(id.index);
-        assignment.is_some_and(|assignment| image.is_replica_online(assignment, follower))
+        assignment.is_some_and(|assignment| {
+            image.is_replica_online(assignment, follower)
+                || controller::is_corrupt(&image, assignment, follower)
+        })
     };
     partition.commit_replicated(&CommitRules {
         min_isr: shard.topic_config(&image, topic).min_insync_replicas as usize,

@@ -1,7 +1,8 @@
 //! Replicas that their broker withdraws, or declares lost.
 
 use metadata::image::NO_LEADER;
-use metadata::image::directories::{LOST, standby_id, withdrawn_id};
+use metadata::image::directories::{LOST, corrupt_id, standby_id, withdrawn_id};
+use protocol::error_code::ErrorCode;
 use protocol::messages::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::{
     DirectoryData, PartitionData, TopicData,
@@ -9,9 +10,11 @@ use protocol::messages::assign_replicas_to_dirs_request::{
 use protocol::types::Uuid;
 
 use crate::fixtures::settings;
+use crate::leadership::{intact_successor, successor};
 use crate::replica_directories::assign_replicas_to_dirs;
 use crate::tests::harness::Harness;
 
+const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
 fn assign(harness: &mut Harness, broker_id: i32, id: Uuid) {
@@ -80,4 +83,20 @@ fn a_complete_replica_on_standby_is_preferred_to_an_unclean_election() {
         epochs,
         "a delayed request changes nothing"
     );
+}
+
+#[test]
+fn a_corrupt_replica_stays_in_sync_and_is_preferred_only_to_one_on_standby() {
+    let mut harness = Harness::new(3, &[&[2, 3]], &[]);
+    let [corrupt, full] = [2, 3].map(|id| harness.partition(0).directory(id).unwrap());
+    assign(&mut harness, 2, corrupt_id(corrupt));
+    assert_eq!(harness.leader_and_isr(0), (3, [2, 3].as_slice()));
+    let not_available = ErrorCode::PreferredLeaderNotAvailable.code();
+    assert_eq!(harness.elect(0, PREFERRED), not_available);
+    let partition = harness.partition(0);
+    assert_eq!(successor(&harness.image, partition, 3), Some(2));
+    assert_eq!(intact_successor(&harness.image, partition, 3), None);
+    assign(&mut harness, 3, standby_id(full));
+    assert_eq!(harness.leader_and_isr(0), (2, [2].as_slice()));
+    assert_eq!(harness.partition(0).directory(2), Some(corrupt));
 }

@@ -2,7 +2,7 @@
 //! the broker's `disks::healing` replicates them again. Pure.
 
 use metadata::image::ClusterImage;
-use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, standby_id, withdrawn_id};
+use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, aliases};
 use protocol::types::Uuid;
 
 /// Whether an in-sync or eligible replica of a replicated partition is assigned to a directory that this broker
@@ -10,9 +10,7 @@ use protocol::types::Uuid;
 pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, online: &[Uuid]) -> bool {
     let is_gone = |directory: Uuid| {
         ![MIGRATING, UNASSIGNED, LOST].contains(&directory)
-            && !online.contains(&directory)
-            && !online.contains(&withdrawn_id(directory))
-            && !online.contains(&standby_id(directory))
+            && !aliases(directory).iter().any(|id| online.contains(id))
     };
     let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.any(|partition| {

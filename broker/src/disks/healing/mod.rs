@@ -25,7 +25,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, standby_id};
+use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, corrupt_id, standby_id};
 use metadata::image::{PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -142,7 +142,7 @@ impl Healing {
 
 /// Whether this broker has a replica of the partition, and there is another one that a reassignment is not still
 /// adding.
-fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
+pub(super) fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     let node_id = shard.settings.node_id;
     shard.image().partition(id).is_some_and(|partition| {
         let is_peer = |other: &i32| *other != node_id && !partition.adding_replicas.contains(other);
@@ -263,15 +263,12 @@ fn classify(disks: &Disks, directory: Uuid) -> Option<Directory> {
         (MIGRATING | UNASSIGNED, _) => Some(Directory::Online),
         (LOST, _) => Some(Directory::Lost),
         (_, Some(dir_index)) if disks.all[dir_index].dir.is_offline() => None,
-        (_, Some(dir_index)) if disks.all[dir_index].dir.id.get() == Some(&directory) => {
-            Some(Directory::Online)
-        }
-        (_, Some(dir_index))
-            if disks.all[dir_index].dir.id.get() == Some(&standby_id(directory)) =>
-        {
-            Some(Directory::Standby)
-        }
-        (_, Some(_)) => Some(Directory::Withdrawn),
+        (_, Some(dir_index)) => Some(match *disks.all[dir_index].dir.id.get()? {
+            actual if directory == actual => Directory::Online,
+            actual if directory == corrupt_id(actual) => Directory::Corrupt,
+            actual if directory == standby_id(actual) => Directory::Standby,
+            _ => Directory::Withdrawn,
+        }),
         (_, None) => {
             let mut dirs = disks.all.iter().map(|disk| &disk.dir);
             let are_all_known = dirs.all(|dir| !dir.is_offline() && dir.id.get().is_some());

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use controller::features::ELR;
-use controller::successor;
-use metadata::image::directories::{LOST, standby_id, withdrawn_id};
+use controller::{intact_successor, successor};
+use metadata::image::directories::{LOST, corrupt_id, standby_id, withdrawn_id};
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
@@ -26,6 +26,8 @@ use crate::shard::stalls::{Activity, StallDetail};
 /// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
 /// Apache Kafka or of an earlier release would add it at every fetch.
 const DEPARTURES_MAX: u8 = 2;
+const NO_ROOM: &str =
+    "no disk has room for a second copy of it; free space, or reassign the replica";
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -33,6 +35,8 @@ pub(super) struct Replica {
     id: LogId,
     pub(super) fault: Option<Fault>,
     has_volunteered: bool,
+    /// It has been on standby since its disk became full or began to hang.
+    has_stood_by: bool,
     is_in_isr: bool,
     /// How often it has left the ISR since its last successful fetch.
     departures: u8,
@@ -77,6 +81,7 @@ impl Replica {
             id,
             fault: None,
             has_volunteered: false,
+            has_stood_by: false,
             is_in_isr: false,
             departures: 0,
             is_busy: false,
@@ -121,6 +126,8 @@ impl Replica {
             return !shard.partitions.is_offline(id);
         }
         self.count_departures(shard, assignment);
+        self.has_stood_by = self.fault == Some(Fault::Degraded)
+            && (self.has_stood_by || directory == Directory::Standby);
         let leader = self.leader(shard, image, assignment, plan);
         self.watch_copy(shard, assignment, leader);
         let facts = self.facts(shard, image, assignment, directory, leader);
@@ -140,6 +147,7 @@ impl Replica {
             Step::Wait => None,
             Step::Withdraw | Step::StandBy if directory == Directory::Lost => Some(LOST),
             Step::StandBy => actual.map(standby_id),
+            Step::DeclareCorrupt => actual.map(corrupt_id),
             Step::Withdraw => actual.map(withdrawn_id),
             Step::DeclareLost => {
                 self.former_log = shard.partitions.get(id).map(|partition| FormerLog {
@@ -306,7 +314,11 @@ impl Replica {
     ) -> Leader {
         let node_id = shard.settings.node_id;
         if assignment.leader == node_id {
-            let successor = successor(image, assignment, node_id);
+            let successor = if self.fault == Some(Fault::Corrupt) {
+                intact_successor(image, assignment, node_id)
+            } else {
+                successor(image, assignment, node_id)
+            };
             let has_successor = successor
                 .is_some_and(|peer| self.has_responded(peer, assignment, plan))
                 && !self.source(shard, assignment).is_no_better();
@@ -338,8 +350,10 @@ impl Replica {
         }
         let is_failing = shard.stalls.is_failing(Activity::Replication, id);
         if image.is_replica_online(assignment, node_id) {
-            // The safety checks and the elections must know of a full disk before the next write.
+            // The safety checks and the elections must know of a full disk before the next write. A replica that left
+            // standby while the partition had no leader returns to it, or a corrupt leader would hand over to it again.
             is_failing
+                || self.has_stood_by
                 || shard
                     .partitions
                     .get(id)
@@ -406,8 +420,16 @@ impl Replica {
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
-            (Step::Wait, _) if facts.source.is_corrupt_too || facts.source.failed_reads > 0 => {
+            (Step::Wait | Step::DeclareCorrupt, _)
+                if facts.source.is_corrupt_too || facts.source.failed_reads > 0 =>
+            {
                 "the replica that it would copy is corrupt too"
+            }
+            (Step::Wait, Leader::Local { .. })
+                if self.fault == Some(Fault::Corrupt)
+                    && has_corrupt_follower(shard, assignment) =>
+            {
+                "the replica that would take over is corrupt too"
             }
             (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {
                 "no other replica is in sync and responds"
@@ -415,9 +437,8 @@ impl Replica {
             (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
-            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy() => {
-                "no disk has room for a second copy of it; free space, or reassign the replica"
-            }
+            (Step::DeclareCorrupt, _) => NO_ROOM,
+            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy() => NO_ROOM,
             (Step::Wait, Leader::Remote { .. }) if self.fault.is_some_and(Fault::needs_copy) => {
                 "its leader does not respond"
             }
@@ -436,6 +457,12 @@ impl Replica {
         };
         shard.stalls.report(Activity::Recovery, id, detail);
     }
+}
+
+fn has_corrupt_follower(shard: &Shard, assignment: &PartitionImage) -> bool {
+    let image = shard.image();
+    let mut in_sync = assignment.isr.iter();
+    in_sync.any(|id| controller::is_corrupt(&image, assignment, *id))
 }
 
 fn membership(image: &ClusterImage, assignment: &PartitionImage, node_id: i32) -> Membership {

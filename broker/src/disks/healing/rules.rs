@@ -10,7 +10,8 @@
 //! ```
 //!
 //! A replica whose disk is full or hangs is on `Standby` instead. It has lost nothing, so it may join the ISR, and it leads if
-//! no other replica can.
+//! no other replica can. A corrupt follower that cannot be copied goes on following as `Corrupt`, which has the same effect on
+//! elections. If it were `Online`, the controller would elect it, and it would hand over again.
 //!
 //! Files are set aside only in `Lost`. So a `Withdrawn` replica whose log opens is as complete as it was, also after a restart.
 //! It stays `Lost` while its former copy has more records, and gets that back if the partition loses its leader,
@@ -57,6 +58,7 @@ impl Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Directory {
     Online,
+    Corrupt,
     Standby,
     Withdrawn,
     /// Kafka's id for a lost directory, or the id of a disk that was replaced.
@@ -65,7 +67,7 @@ pub(super) enum Directory {
 
 impl Directory {
     pub(super) fn is_electable(self) -> bool {
-        matches!(self, Self::Online | Self::Standby)
+        matches!(self, Self::Online | Self::Corrupt | Self::Standby)
     }
 }
 
@@ -168,6 +170,8 @@ pub(super) enum Step {
     Withdraw,
     /// Like `Withdraw`, but it remains the last choice of a clean election.
     StandBy,
+    /// Go on following, and be elected only if no intact replica can accept writes.
+    DeclareCorrupt,
     DeclareLost,
     SetAside,
     /// Exchange the log for the former copy.
@@ -227,6 +231,9 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         (Fault::Degraded, Leader::Remote { .. }) if facts.directory == Directory::Withdrawn => {
             Step::StandBy
         }
+        (Fault::Degraded, Leader::Remote { .. }) if facts.directory == Directory::Corrupt => {
+            Step::Restore
+        }
         (Fault::Degraded, Leader::Remote { .. }) => Step::Wait,
         (Fault::Incomplete, Leader::Local { .. }) if facts.has_volunteered || !is_online => {
             Step::Accept
@@ -241,7 +248,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
-        (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy() => rejoin(facts),
+        (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy() => follow_as_corrupt(facts),
         (Fault::Corrupt, Leader::Remote { is_usable: false }) => Step::Wait,
         (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
@@ -253,6 +260,19 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         (_, Leader::Remote { .. }) if !facts.can_copy() => Step::Wait,
         (_, Leader::Remote { .. }) if facts.directory == Directory::Lost => Step::SetAside,
         (_, Leader::Remote { .. }) => Step::DeclareLost,
+    }
+}
+
+/// The next step for a corrupt follower that cannot be copied.
+fn follow_as_corrupt(facts: &Facts) -> Step {
+    // Apache Kafka's controller removes it from the ISR for a moment, so its leader must be alive.
+    let may_leave_isr = facts.leader == Leader::Remote { is_usable: true }
+        || facts.membership != Membership::InSync;
+    match (facts.directory, rejoin(facts)) {
+        (Directory::Corrupt, _) => Step::Wait,
+        (Directory::Online | Directory::Standby, _) if !may_leave_isr => Step::Wait,
+        (Directory::Online, _) | (_, Step::Restore) => Step::DeclareCorrupt,
+        (_, step) => step,
     }
 }
 
@@ -279,7 +299,7 @@ fn rejoin(facts: &Facts) -> Step {
         }
     };
     match facts.directory {
-        Directory::Standby | Directory::Withdrawn => Step::Restore,
+        Directory::Corrupt | Directory::Standby | Directory::Withdrawn => Step::Restore,
         Directory::Lost if facts.is_former_copy_ahead && is_copy_stuck => Step::PutBack,
         Directory::Lost if is_unclean_leader_allowed || is_new_log_authoritative => Step::Restore,
         Directory::Lost | Directory::Online => Step::Wait,
@@ -335,6 +355,7 @@ mod tests {
         for fault in faults.into_iter().chain([None]) {
             for directory in [
                 Directory::Online,
+                Directory::Corrupt,
                 Directory::Standby,
                 Directory::Withdrawn,
                 Directory::Lost,
@@ -398,6 +419,19 @@ mod tests {
                 assert_ne!(step, Step::Withdraw, "{facts:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_corrupt_replica_gets_its_directory_back_only_if_no_other_leads() {
+        for mut facts in all_facts() {
+            facts.has_room = false;
+            if facts.fault == Some(Fault::Corrupt) && next_step(&facts) == Step::Restore {
+                assert!(!matches!(facts.leader, Leader::Remote { .. }), "{facts:?}");
+            }
+        }
+        let corrupt = Some(Fault::Corrupt);
+        let last = facts(corrupt, Directory::Corrupt, NO_LEADER, Membership::InSync);
+        assert_eq!(next_step(&last), Step::Restore);
     }
 
     #[test]
@@ -468,8 +502,8 @@ mod tests {
             assert_eq!(next_step(&facts), Step::PutBack);
         }
         (facts.fault, facts.is_former_copy_ahead) = (Some(Fault::Corrupt), false);
-        assert_eq!(next_step(&facts), Step::Restore);
-        facts.directory = Directory::Online;
+        assert_eq!(next_step(&facts), Step::DeclareCorrupt);
+        facts.directory = Directory::Corrupt;
         assert_eq!(next_step(&facts), Step::Wait);
         facts.source.failed_reads = 0;
         assert_eq!(next_step(&facts), Step::Withdraw);
