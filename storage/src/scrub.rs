@@ -20,8 +20,9 @@ use crate::pacing::DiskPacer;
 use crate::throttle::Throttle;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
+use thiserror::Error;
 
-/// A sealed segment to check.
+/// A segment to check.
 #[derive(Debug, Clone)]
 pub struct ScrubJob {
     pub path: PathBuf,
@@ -59,6 +60,59 @@ impl ScrubJob {
     }
 }
 
+/// Why a file does not have the batches of a [`ScrubJob`].
+#[derive(Debug, Error)]
+pub(crate) enum SegmentFault {
+    #[error("{error}")]
+    Scan { position: u64, error: ScanError },
+    #[error(transparent)]
+    Epoch(Misplaced),
+}
+
+/// Verifies the file of a [`ScrubJob`] batch by batch, so that the caller sets the pace.
+pub(crate) struct SegmentCheck<'a> {
+    job: &'a ScrubJob,
+    scan: SegmentScan,
+    epochs: EpochCheck,
+}
+
+impl<'a> SegmentCheck<'a> {
+    pub(crate) async fn open(
+        ring: &Ring,
+        pool: &ExtentPool,
+        job: &'a ScrubJob,
+    ) -> Result<Self, SegmentFault> {
+        let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
+        let scan = SegmentScan::open(ring, pool, &job.path, order, job.bytes).await;
+        Ok(Self {
+            job,
+            scan: scan.map_err(at(0))?,
+            epochs: EpochCheck::default(),
+        })
+    }
+
+    /// The next batch, or `None` after the last.
+    pub(crate) async fn next(&mut self) -> Result<Option<&[u8]>, SegmentFault> {
+        let position = self.scan.position();
+        let Some((header, batch)) = self.scan.next().await.map_err(at(position))? else {
+            return Ok(None);
+        };
+        self.epochs.note(&self.job.epochs, &header);
+        Ok(Some(batch))
+    }
+
+    /// Verifies what only all batches together can show.
+    pub(crate) fn finish(self) -> Result<(), SegmentFault> {
+        self.scan.check_complete().map_err(at(self.job.bytes))?;
+        let wrong_epoch = self.epochs.finish();
+        wrong_epoch.map_or(Ok(()), |error| Err(SegmentFault::Epoch(error)))
+    }
+}
+
+fn at(position: u64) -> impl FnOnce(ScanError) -> SegmentFault {
+    move |error| SegmentFault::Scan { position, error }
+}
+
 /// Checks a segment, no faster than the throttle allows.
 pub async fn scrub(
     ring: &Ring,
@@ -66,29 +120,18 @@ pub async fn scrub(
     job: &ScrubJob,
     throttle: &mut Throttle,
 ) -> ScrubResult {
-    let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
-    let mut scan = match SegmentScan::open(ring, pool, &job.path, order, job.bytes).await {
-        Ok(scan) => scan,
-        Err(error) => return failed(job, 0, error),
-    };
-    let mut epochs = EpochCheck::default();
-    loop {
-        let position = scan.position();
-        match scan.next().await {
-            Ok(None) => break,
-            Ok(Some((header, batch))) => {
-                epochs.note(&job.epochs, &header);
-                throttle.spend(&job.pacer, batch.len(), 1).await;
-            }
-            Err(error) => return failed(job, position, error),
+    let checked = async {
+        let mut check = SegmentCheck::open(ring, pool, job).await?;
+        while let Some(batch) = check.next().await? {
+            throttle.spend(&job.pacer, batch.len(), 1).await;
         }
+        check.finish()
+    };
+    match checked.await {
+        Ok(()) => ScrubResult::Intact,
+        Err(SegmentFault::Scan { position, error }) => failed(job, position, error),
+        Err(SegmentFault::Epoch(error)) => ScrubResult::WrongEpoch(error),
     }
-    if scan.check_complete().is_err() {
-        return locate_corruption(job, job.bytes);
-    }
-    epochs
-        .finish()
-        .map_or(ScrubResult::Intact, ScrubResult::WrongEpoch)
 }
 
 /// Handles a scan that failed at `position`. Unreadable pages also count as a corrupt range, so the

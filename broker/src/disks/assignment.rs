@@ -165,11 +165,7 @@ async fn unreported(
         let Some((directory, topic)) = directory.zip(image.topic_by_id(id.topic_id)) else {
             continue;
         };
-        let target = disks
-            .moves
-            .borrow()
-            .get(&id)
-            .and_then(|moving| moving.announced());
+        let target = disks.announced_directory(id);
         let target = target.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
         match disks.with_id(directory) {
             Some(dir_index) => {

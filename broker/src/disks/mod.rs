@@ -149,6 +149,11 @@ impl Disks {
         all.position(|disk| disk.dir.id.get().is_some_and(is_match))
     }
 
+    /// The target of a replica's move, once the move reports it to the controller.
+    fn announced_directory(&self, id: PartitionId) -> Option<usize> {
+        self.moves.borrow().get(&id)?.announced()
+    }
+
     pub(crate) fn of(&self, log: &Log) -> usize {
         self.all
             .iter()

@@ -1,5 +1,7 @@
 //! Moves a replica to another log directory of this broker. The log is copied, the controller is notified, and the
 //! shard's appends are paused for the final step. Shell; `storage::log::Move` handles the files.
+//!
+//! A corrupt replica stays where it is. Its move waits for `healing` if the partition has other replicas, and fails otherwise.
 
 use std::cell::Cell;
 use std::io;
@@ -8,10 +10,11 @@ use std::time::Duration;
 
 use futures_lite::future;
 use runtime::tasks;
-use storage::log::{Log, Move};
+use storage::log::{Log, Move, MoveError, Transfer};
 use storage::store::Store;
 use storage::throttle::yield_to_producers;
 
+use super::healing::is_replicated;
 use super::locate;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::throttle::{self, Traffic};
@@ -20,7 +23,9 @@ use crate::shard::{Shard, append_order};
 
 /// How often a move checks whether the metadata has been updated and it can finish.
 const STEP: Duration = Duration::from_millis(100);
-const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a move that waits for its turn or for a repair checks its log.
+const WAIT_INTERVAL: Duration = Duration::from_secs(1);
+const AWAITS_REPAIR: &str = "the replica is corrupt, and moves when it has been repaired; see the warnings with activity=replica_recovery";
 
 #[derive(Debug, Default)]
 pub(crate) struct MoveState {
@@ -74,23 +79,43 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>, _activity: A
     while disks.of(&log) != moving.target.get() {
         let target = moving.target.get();
         let path = disks.all[target].dir.path.display();
+        if needs_repair(&shard, &log) {
+            moving.copied_until.set(0);
+            report_stall(&shard, &log, AWAITS_REPAIR);
+            tasks::sleep(WAIT_INTERVAL).await;
+            continue;
+        }
+        shard.stalls.clear(Activity::Move, id.partition_id());
         match Box::pin(attempt(&shard, &log, &moving, target)).await {
             Ok(()) => tracing::info!(partition = %id, "replica has moved to {path}"),
-            Err(_) if moving.target.get() != target => {}
+            Err(_) if moving.target.get() != target || needs_repair(&shard, &log) => {}
+            // The repair has ended already.
+            Err(MoveError::CorruptSource { .. }) if is_replicated(&shard, id.partition_id()) => {
+                tasks::sleep(WAIT_INTERVAL).await;
+            }
             Err(error) => {
                 tracing::warn!(partition = %id, "failed to move the replica to {path}: {error}");
                 break;
             }
         }
     }
+    shard.stalls.clear(Activity::Move, id.partition_id());
     disks.moves.borrow_mut().remove(&id.partition_id());
 }
 
-fn report_unrecorded(shard: &Shard, log: &Log) {
+/// Whether `healing` has yet to repair this log. It closes the log if it copies the whole replica.
+fn needs_repair(shard: &Shard, log: &Log) -> bool {
+    log.is_corrupt()
+        && !log.has_failed()
+        && !shard.stop.is_requested()
+        && is_replicated(shard, log.id().partition_id())
+}
+
+fn report_stall(shard: &Shard, log: &Log, cause: &str) {
     let detail = StallDetail {
         partition: log.id(),
         peer: None,
-        cause: &"the controller has not recorded the new directory of the replica",
+        cause: &cause,
     };
     let id = log.id().partition_id();
     shard.stalls.report(Activity::Move, id, detail);
@@ -104,7 +129,7 @@ fn is_lost(shard: &Shard, log: &Log) -> bool {
 /// Ends the wait of a queued move, whose state and directory the partition's next log may need.
 async fn fail_when_deleted<T>(log: &Log) -> io::Result<T> {
     while !log.is_deleted() {
-        tasks::sleep(DELETION_CHECK_INTERVAL).await;
+        tasks::sleep(WAIT_INTERVAL).await;
     }
     Err(io::Error::other("the replica was deleted"))
 }
@@ -127,12 +152,38 @@ async fn wait_for_throttle(
 }
 
 /// A move has to outrun the producers, so only the `old_bytes` that the log had at its start are background work.
-async fn wait_for_disks(stores: [&Store; 2], bytes: usize, old_bytes: &Cell<u64>) {
-    if old_bytes.replace(old_bytes.get().saturating_sub(bytes as u64)) > 0 {
-        for store in stores {
-            yield_to_producers(store.pacer(), bytes).await;
-        }
+async fn wait_for_disks(log: &Log, target: &Store, transfer: Transfer, old_bytes: &Cell<u64>) {
+    if old_bytes.get() == 0 {
+        return;
     }
+    let (Transfer::Copied(bytes) | Transfer::Verified(bytes)) = transfer;
+    if let Transfer::Copied(_) = transfer {
+        old_bytes.update(|left| left.saturating_sub(bytes as u64));
+        yield_to_producers(log.store().pacer(), bytes).await;
+    }
+    yield_to_producers(target.pacer(), bytes).await;
+}
+
+fn check_may_continue(
+    shard: &Shard,
+    log: &Log,
+    target: &Store,
+    is_requested: bool,
+) -> io::Result<()> {
+    let obstacle = if !is_requested || shard.stop.is_requested() {
+        "the move was cancelled"
+    } else if log.has_failed() {
+        "the replica was deleted, is offline or is being replicated again; repeat the move when it is in service"
+    } else if needs_repair(shard, log) {
+        AWAITS_REPAIR
+    } else if target.is_failed() {
+        "the target directory is offline"
+    } else if target.lacks_space() {
+        return Err(io::ErrorKind::StorageFull.into());
+    } else {
+        return Ok(());
+    };
+    Err(io::Error::other(obstacle))
 }
 
 async fn attempt(
@@ -140,38 +191,32 @@ async fn attempt(
     log: &Rc<Log>,
     moving: &MoveState,
     target: usize,
-) -> io::Result<()> {
+) -> Result<(), MoveError> {
     let (disks, id) = (&shard.disks, log.id().partition_id());
     let store = disks.all[target]
         .store()
         .ok_or_else(|| io::Error::other("the target directory is offline"))?;
-    let check = || -> io::Result<()> {
-        let is_cancelled = moving.target.get() != target
-            || log.has_failed()
-            || store.is_failed()
-            || shard.stop.is_requested();
-        if is_cancelled {
-            return Err(io::Error::other("the move was cancelled"));
-        }
-        if store.lacks_space() {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
-        Ok(())
-    };
+    let check = || check_may_continue(shard, log, store, moving.target.get() == target);
+    check()?;
     let old_bytes = Cell::new(log.size_bytes());
-    let pace = async |bytes: usize, offset| {
+    let pace = async |transfer, offset| {
         moving.copied_until.set(offset);
-        store.take_space(bytes);
         check()?;
-        wait_for_disks([log.store(), store], bytes, &old_bytes).await;
-        wait_for_throttle(shard, bytes, &check).await
+        wait_for_disks(log, store, transfer, &old_bytes).await;
+        match transfer {
+            Transfer::Copied(bytes) => {
+                store.take_space(bytes);
+                wait_for_throttle(shard, bytes, &check).await
+            }
+            Transfer::Verified(_) => Ok(()),
+        }
     };
     let is_recorded = || {
-        locate::assigned_directory(shard, &shard.image(), id).as_ref()
-            == disks.all[target].dir.id.get()
+        let assigned = locate::assigned_directory(shard, &shard.image(), id);
+        assigned.and_then(|directory| disks.with_id(directory)) == Some(target)
     };
     let mut copy = Move::begin(Rc::clone(log), Rc::clone(store)).await?;
-    let moved: io::Result<()> = async {
+    let moved: Result<(), MoveError> = async {
         let mut turn = None;
         loop {
             if turn.is_none() {
@@ -189,7 +234,11 @@ async fn attempt(
                     return Ok(());
                 }
             } else {
-                report_unrecorded(shard, log);
+                report_stall(
+                    shard,
+                    log,
+                    "the controller has not recorded the new directory of the replica",
+                );
                 // The directory of a lost replica is not recorded until it has been replicated again.
                 turn.take_if(|_| is_lost(shard, log));
             }

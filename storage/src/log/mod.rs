@@ -38,6 +38,7 @@ pub use self::cleanup::tiered::{Copyable, TierEnd};
 pub use self::cleanup::truncate::TruncateError;
 pub use self::config::LogConfig;
 pub use self::id::LogId;
+pub use self::opening::file_copy::{MoveError, Transfer};
 pub use self::opening::handover::ClosedLog;
 pub use self::opening::moving::Move;
 pub use self::opening::open_error::OpenError;

@@ -482,14 +482,17 @@ fn membership(image: &ClusterImage, assignment: &PartitionImage, node_id: i32) -
     }
 }
 
-/// The id of the directory that a replica is in. One that is not open and not assigned to any gets the first.
+/// The id of the directory that a replica is in, or that its move has reported to the controller. One that is not open and
+/// not assigned to any gets the first.
 fn actual_directory(shard: &Shard, id: PartitionId, assigned: Uuid) -> Option<Uuid> {
     let disks = &shard.disks;
     let of_log = shard
         .partitions
         .get(id)
         .map(|partition| disks.of(partition.log()));
-    let dir_index = of_log
+    let dir_index = disks
+        .announced_directory(id)
+        .or(of_log)
         .or_else(|| disks.with_id(assigned))
         .or_else(|| Some(disks.online().next()?.0))?;
     disks.all[dir_index].dir.id.get().copied()

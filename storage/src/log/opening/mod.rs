@@ -1,5 +1,6 @@
 //! Opens a log from its files, and gives it to another shard or log directory.
 
+pub(super) mod file_copy;
 pub(super) mod handover;
 pub(super) mod moving;
 pub(super) mod open;

@@ -7,26 +7,25 @@
 //! 4. The old directory is renamed for removal.
 //!
 //! A crash between steps 3 and 4 leaves two identical logs, and only the new one is listed.
+//!
+//! Each file is verified as it is copied (`file_copy`), so step 2 begins only with an intact copy.
 
 use std::cmp::{max, min};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use runtime::clock;
-use runtime::ring::{FileOptions, WriteSync, is_shortage};
 
 use crate::log::cleanup::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
 use crate::log::directory_access::PartitionDir;
+use crate::log::opening::file_copy::{FileCopy, MoveError, Transfer};
 use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId};
 use crate::store::Store;
-use crate::units::to_usize;
 
-/// The size of one copy operation. It is small because journal writes queue behind it.
-const PIECE_BYTES: usize = 256 << 10;
 /// Roughly the most that is left to copy while appends are paused.
 const LAST_BYTES: u64 = 8 << 20;
 
@@ -47,6 +46,11 @@ fn target_path(store: &Store, id: &LogId) -> PathBuf {
 
 fn future(store: &Store, id: &LogId) -> PathBuf {
     directory::displaced_path(&target_path(store, id), 0, FUTURE_SUFFIX)
+}
+
+/// `None` unless the file is a segment.
+fn segment_base_of(file: &Path) -> Option<i64> {
+    directory::offset_in(file.file_name()?.to_str()?, "log")
 }
 
 impl Move {
@@ -86,35 +90,33 @@ impl Move {
         })
     }
 
-    /// Copies until little is left. Calls `pace` with the size of each piece and the offset up to
+    /// Copies until little is left. Calls `pace` with each step and the offset up to
     /// which everything has been copied.
     ///
     /// # Errors
-    /// A disk operation or `pace` failed.
+    /// A file or its copy is corrupt, or a disk operation or `pace` failed.
     pub async fn catch_up(
         &mut self,
-        pace: &impl AsyncFn(usize, i64) -> io::Result<()>,
-    ) -> io::Result<()> {
+        pace: &impl AsyncFn(Transfer, i64) -> io::Result<()>,
+    ) -> Result<(), MoveError> {
         loop {
             let Some((base, is_sealed)) = self.next_segment() else {
                 return Ok(());
             };
-            pace(0, base).await?;
+            pace(Transfer::Copied(0), base).await?;
             if !is_sealed {
                 self.log.until_truncated().await;
                 self.log.roll_at(self.log.end_offset(), clock::now_ms());
                 self.log.seal_rolled().await?;
                 continue;
             }
-            for file in directory::segment_files(&self.log.dir.path, base) {
-                match self
-                    .copy(file, u64::MAX, async |bytes| pace(bytes, base).await)
-                    .await
-                {
-                    // Not every segment has every file. Any that is required is copied at the end.
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                    copied => copied?,
+            let pace = async |transfer| pace(transfer, base).await;
+            match self.copy_segment(base, &pace).await {
+                Err(MoveError::CorruptSource { path, .. }) if !self.is_current(&path) => {
+                    self.log.until_truncated().await;
+                    continue;
                 }
+                copied => copied.inspect_err(|error| self.report(error))?,
             }
             self.copied.insert(base);
         }
@@ -139,7 +141,7 @@ impl Move {
     ///
     /// # Errors
     /// The log stays where it was. It goes offline if the copy may already have been renamed.
-    pub async fn finish(&mut self) -> io::Result<bool> {
+    pub async fn finish(&mut self) -> Result<bool, MoveError> {
         let log = Rc::clone(&self.log);
         if self.next_segment().is_some() || log.is_truncating() {
             return Ok(false);
@@ -151,7 +153,7 @@ impl Move {
         finished
     }
 
-    async fn take_steps(&mut self, log: &Rc<Log>) -> io::Result<bool> {
+    async fn take_steps(&mut self, log: &Rc<Log>) -> Result<bool, MoveError> {
         log.leave_journal().await.map_err(io::Error::other)?;
         let _maintenance = log.maintenance.acquire().await;
         let _saving = log.saving_offsets.acquire().await;
@@ -159,13 +161,18 @@ impl Move {
         let old = Rc::clone(&log.dir);
         let _using = old.enter()?;
         if log.has_failed() {
-            return Err(io::Error::other("the log is offline"));
+            return Err(io::Error::other("the log is offline").into());
         }
         if self.next_segment().is_some() {
             return Ok(false);
         }
         old.ensure(&source).await?;
-        self.copy_rest().await?;
+        match self.copy_rest().await {
+            Err(MoveError::CorruptSource { path, .. }) if !self.is_current(&path) => {
+                return Ok(false);
+            }
+            copied => copied.inspect_err(|error| self.report(error))?,
+        }
         let ring = &source.ring;
         let target_dir = target_path(&self.target, &log.id);
         let was_listed = source.is_listed(&log.id);
@@ -206,110 +213,108 @@ impl Move {
     }
 
     /// Durably brings the copy's set of files in line with the log's.
-    async fn copy_rest(&self) -> io::Result<()> {
+    async fn copy_rest(&self) -> Result<(), MoveError> {
         let ring = &self.target.ring;
-        let dir = &self.log.dir.path;
-        let counts = |file: &PathBuf| {
-            file.extension()
-                .is_none_or(|extension| extension != "deleted" && extension != "cleaned")
-        };
-        let files = own_files(ring, dir)?.0.into_iter().filter(counts);
-        let mut missing: BTreeMap<PathBuf, PathBuf> = files
-            .map(|path| (self.future.join(path.file_name().unwrap_or_default()), path))
-            .collect();
-        let mut copied: BTreeSet<PathBuf> = self
-            .copied
-            .iter()
-            .flat_map(|base| directory::segment_files(&self.future, *base))
-            .collect();
-        copied.insert(self.future.join(directory::METADATA_FILE));
+        let mut copied: BTreeSet<PathBuf> =
+            BTreeSet::from([self.future.join(directory::METADATA_FILE)]);
+        let unpaced = async |_| Ok(());
+        let bases = Vec::from_iter(
+            self.log
+                .state
+                .borrow()
+                .segments
+                .iter()
+                .map(|segment| segment.base_offset),
+        );
+        for base in bases {
+            let files = directory::segment_files(&self.future, base);
+            if !self.copied.contains(&base) || !ring.exists(&files[0]) {
+                self.copy_segment(base, &unpaced).await?;
+            }
+            copied.extend(files);
+        }
         for file in own_files(ring, &self.future)?.0 {
-            if !copied.contains(&file) || missing.remove(&file).is_none() {
+            if !copied.contains(&file) {
                 ring.unlink(&file).await?;
             }
         }
-        let end = self.log.state.borrow().end_point();
-        for file in missing.into_values() {
-            let is_active = file == directory::segment_path(dir, end.segment_base);
-            self.copy(
-                file,
-                if is_active { end.position } else { u64::MAX },
-                async |_| Ok(()),
-            )
-            .await?;
-        }
-        ring.sync_dir(&self.future).await
-    }
-
-    async fn copy(
-        &self,
-        file: PathBuf,
-        bytes_max: u64,
-        pace: impl AsyncFn(usize) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let ring = &self.target.ring;
-        let direct = FileOptions {
-            direct: true,
-            ..FileOptions::default()
-        };
-        let from = ring
-            .open(
-                &file,
-                FileOptions {
-                    read: true,
-                    ..direct
-                },
-            )
-            .await?;
-        let copy = self.future.join(file.file_name().unwrap_or_default());
-        let to = ring
-            .open(
-                &copy,
-                FileOptions {
-                    write: true,
-                    create: true,
-                    ..direct
-                },
-            )
-            .await?;
-        let bytes = ring.file_len(&from)?.min(bytes_max);
-        for position in (0..bytes).step_by(PIECE_BYTES) {
-            let mut piece = ring
-                .read_at(
-                    &from,
-                    self.target.pool.allocate(PIECE_BYTES),
-                    PIECE_BYTES,
-                    position,
-                )
-                .await
-                .map_err(|error| self.unreadable(&file, error))?;
-            let read = piece.len();
-            if read < PIECE_BYTES.min(to_usize(bytes - position)) {
-                return Err(self.unreadable(&file, io::ErrorKind::UnexpectedEof.into()));
+        for file in own_files(ring, &self.log.dir.path)?.0 {
+            let is_temporary = file
+                .extension()
+                .is_some_and(|extension| extension == "deleted" || extension == "cleaned");
+            let copy = self.copy_of(&file, &unpaced);
+            if !is_temporary && !ring.exists(&copy.to) {
+                copy.copy_file().await?;
             }
-            piece.zero_page_tail();
-            ring.write_at(
-                &to,
-                [piece.padded_slice(0..read)],
-                position,
-                WriteSync::None,
-            )
-            .await?;
-            pace(read).await?;
         }
-        ring.truncate(&to, bytes).await?;
-        ring.sync_all(&to).await
+        if !Self::was_started(&self.target, &self.log.id) {
+            let metadata = self.future.join(directory::METADATA_FILE);
+            return Err(MoveError::CorruptCopy(metadata));
+        }
+        Ok(ring.sync_dir(&self.future).await?)
     }
 
-    /// Reports a file of the log that cannot be read, unless it has been replaced meanwhile.
-    fn unreadable(&self, file: &Path, error: io::Error) -> io::Error {
-        let log = &self.log;
-        let name = file.file_name().unwrap_or_default().to_string_lossy();
-        let is_current = !log.is_swapped_since(self.swaps) && log.store.ring.exists(file);
-        if is_current && !is_shortage(&error) {
-            log.report_corruption(directory::offset_in(&name, "log"));
+    /// Copies a segment and those of its indexes that it has. Its batches must all be in its file.
+    async fn copy_segment(
+        &self,
+        base: i64,
+        pace: &impl AsyncFn(Transfer) -> io::Result<()>,
+    ) -> Result<(), MoveError> {
+        let ring = &self.target.ring;
+        let Some(job) = self.log.segment_job(base) else {
+            return Ok(());
+        };
+        let [segment, indexes @ ..] = directory::segment_files(&self.log.dir.path, base);
+        if let Err(error) = self.log.check_segment_files(base).await
+            && error.is_corruption()
+        {
+            let cause = error.to_string();
+            return Err(MoveError::CorruptSource {
+                path: segment,
+                cause,
+            });
         }
-        error
+        let copy = self.copy_of(&segment, pace);
+        // An empty segment may have no file yet.
+        if job.bytes() > 0 || ring.exists(&segment) {
+            copy.copy_segment(&job).await?;
+        } else {
+            ring.unlink_if_there(&copy.to).await?;
+        }
+        for index in indexes {
+            let copy = self.copy_of(&index, pace);
+            if ring.exists(&index) {
+                copy.copy_file().await?;
+            } else {
+                ring.unlink_if_there(&copy.to).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_of<'a, P>(&'a self, file: &'a Path, pace: P) -> FileCopy<'a, P> {
+        FileCopy {
+            target: &self.target,
+            from: file,
+            to: self.future.join(file.file_name().unwrap_or_default()),
+            pace,
+        }
+    }
+
+    /// Whether the log still relies on a file whose copy has failed. One that is deleted, truncated or compacted during
+    /// its copy only looks corrupt.
+    fn is_current(&self, file: &Path) -> bool {
+        match segment_base_of(file) {
+            Some(base) => self.log.has_same_segment(base, self.swaps),
+            None => !self.log.is_swapped_since(self.swaps) && self.target.ring.exists(file),
+        }
+    }
+
+    fn report(&self, error: &MoveError) {
+        if let MoveError::CorruptSource { path, .. } = error {
+            tracing::error!(partition = %self.log.id, "{error}; the broker repairs it from another replica; if there is none, see `millrace log repair`");
+            self.log.report_corruption(segment_base_of(path));
+        }
     }
 
     /// Switches the log to the target store.

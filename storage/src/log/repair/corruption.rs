@@ -120,10 +120,14 @@ impl Log {
     /// so make it just before its scan.
     #[must_use]
     pub fn scrub_job(&self, base_offset: i64) -> Option<ScrubJob> {
+        let is_sealed = self.state.borrow().by_base(base_offset)?.is_sealed();
+        self.segment_job(base_offset).filter(|_| is_sealed)
+    }
+
+    /// Like [`Self::scrub_job`], also for a segment that is not sealed. All its batches must be in its file.
+    pub(in crate::log) fn segment_job(&self, base_offset: i64) -> Option<ScrubJob> {
         let state = self.state.borrow();
-        let segment = state
-            .by_base(base_offset)
-            .filter(|segment| segment.is_sealed())?;
+        let segment = state.by_base(base_offset)?;
         let end_offset = self.end_of_segment(base_offset);
         Some(ScrubJob {
             pacer: Arc::clone(self.store.pacer()),
@@ -145,7 +149,7 @@ impl Log {
     }
 
     /// Whether the log has this segment, and has replaced none since `swaps` was read.
-    pub(super) fn has_same_segment(&self, base: i64, swaps: u64) -> bool {
+    pub(in crate::log) fn has_same_segment(&self, base: i64, swaps: u64) -> bool {
         let is_listed = self.state.borrow().by_base(base).is_some();
         is_listed && !self.has_failed() && !self.is_swapped_since(swaps)
     }

@@ -19,6 +19,7 @@ use crate::log::repair::copy_rules::NextBatch;
 use crate::log::segment::Segment;
 use crate::log::writing::disk::write_at;
 use crate::log::{Log, directory};
+use crate::scrub::{ScrubJob, SegmentCheck};
 use crate::throttle::yield_to_producers;
 
 /// The size of one synced write. The next journal write queues behind it.
@@ -32,6 +33,8 @@ pub enum CopyError {
     NotReplaceable(&'static str),
     #[error("the log changed during the copy")]
     Superseded,
+    #[error("the disk does not return the copy that was written: {0}")]
+    CorruptCopy(String),
     #[error(transparent)]
     Io(#[from] io::Error),
 }
@@ -158,6 +161,7 @@ impl SegmentCopy {
             ));
         }
         self.write_pending().await?;
+        self.read_back().await?;
         let _maintenance = log.maintenance.acquire().await;
         let _saving = log.saving_offsets.acquire().await;
         let _using = log.dir.enter()?;
@@ -181,6 +185,26 @@ impl SegmentCopy {
         if let Ok(_using) = self.log.dir.enter() {
             drop(self.log.store.ring.unlink_if_there(&self.copy_path()).await);
         }
+    }
+
+    /// Verifies the complete copy as the disk returns it, because the old file still has most of its batches.
+    async fn read_back(&self) -> Result<(), CopyError> {
+        let store = Rc::clone(&self.log.store);
+        let job = ScrubJob {
+            path: self.copy_path(),
+            bytes: self.bytes,
+            ..self.log.scrub_job(self.base).ok_or(CopyError::Superseded)?
+        };
+        let checked = async {
+            let mut check = SegmentCheck::open(&store.ring, &store.pool, &job).await?;
+            while let Some(batch) = check.next().await? {
+                yield_to_producers(store.pacer(), batch.len()).await;
+            }
+            check.finish()
+        };
+        let checked = checked.await;
+        self.check_current()?;
+        checked.map_err(|fault| CopyError::CorruptCopy(fault.to_string()))
     }
 
     fn replace_in_memory(&self) {
