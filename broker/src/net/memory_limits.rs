@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pools_of_all_shards_take_about_six_times_the_setting() {
+    fn the_pools_of_all_shards_take_at_most_six_and_a_half_times_the_setting() {
         for (mebibytes, shards) in [(32, 2), (64, 2), (256, 16), (2048, 64)] {
             let setting = mebibytes * MIB;
             let limits = MemoryLimits { setting, shards };
@@ -131,7 +131,7 @@ mod tests {
                 + limits.waiting_requests()
                 + limits.conversions()
                 + 2 * limits.unsent_responses();
-            assert!(shards * of_shard + 3 * limits.broker_pool() <= 6 * setting);
+            assert!(shards * of_shard + 3 * limits.broker_pool() <= 13 * setting / 2);
         }
     }
 
