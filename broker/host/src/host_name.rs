@@ -6,7 +6,7 @@
 
 use std::ffi::{CStr, c_char};
 use std::fs;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::OnceLock;
 
 use socket2::SockAddr;
@@ -28,11 +28,6 @@ pub fn canonical() -> String {
 pub fn of_peer(host: &str) -> String {
     let name = host.parse::<IpAddr>().ok().and_then(|_| lookup(host));
     name.unwrap_or_else(|| host.to_owned())
-}
-
-/// Whether a name or address resolves to an address of this machine. May block.
-pub fn is_own(host: &str) -> bool {
-    UdpSocket::bind((host, 0)).is_ok()
 }
 
 fn kernel_host_name() -> String {

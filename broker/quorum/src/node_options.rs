@@ -32,6 +32,7 @@ pub fn control_options(settings: &Settings) -> ControlOptions {
         data_dir: settings.metadata_dir.clone(),
         cluster_id: settings.cluster_id.clone(),
         controllers: controller_endpoints(settings),
+        listeners: settings.listeners.clone(),
         listener: cluster.controller_listener.clone(),
         configured: cluster.controllers.clone(),
         auto_joins: cluster.auto_joins_quorum,

@@ -207,7 +207,8 @@ fn kafka_storage_commands_are_accepted() {
         &["storage", "format", "-t", "x", "-c", "server.properties"],
         &[],
     );
-    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(output.status.code(), Some(1));
+    assert!(stderr(&output).contains("server.properties does not exist"));
     let id = stdout(&millrace(&["storage", "random-uuid"], &[]));
     assert_eq!(id.trim().len(), 22);
     assert!(!id.starts_with('-'));

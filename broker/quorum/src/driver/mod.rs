@@ -594,7 +594,23 @@ impl RaftDriver {
     fn set_caught_up(&mut self) {
         if !self.is_caught_up {
             self.is_caught_up = true;
+            self.warn_of_unlisted_voters(&self.quorum.voters);
             self.notify(QuorumEvent::CaughtUp);
+        }
+    }
+
+    /// After the loss of its disk, a node has only its configuration to find the cluster.
+    fn warn_of_unlisted_voters(&self, voters: &VoterSet) {
+        let unlisted = self.peers.unlisted(voters).into_iter();
+        let unlisted: Vec<_> = unlisted
+            .map(|(host, port)| format!("{host}:{port}"))
+            .collect();
+        if !unlisted.is_empty() {
+            tracing::warn!(
+                missing = %unlisted.join(","),
+                "the configuration does not list all voters, so with an empty disk this node may not find its cluster, or \
+                 may create another; list all controllers in controller.quorum.bootstrap.servers"
+            );
         }
     }
 
@@ -657,6 +673,7 @@ impl RaftDriver {
         // Earlier changes are replayed from the log.
         if self.is_caught_up {
             log_voter_changes(&self.quorum.voters, voters);
+            self.warn_of_unlisted_voters(voters);
         }
         self.quorum.voters = Arc::clone(voters);
     }

@@ -74,6 +74,21 @@ impl Peers {
         from_log().or_else(configured).or_else(learned)
     }
 
+    /// The addresses of the other voters that the configuration lacks. A list that is long enough for all voters is
+    /// taken as complete, since it may have other names for them.
+    pub(crate) fn unlisted(&self, voters: &VoterSet) -> Vec<Address> {
+        if self.configured.len() >= voters.len() {
+            return Vec::new();
+        }
+        let is_listed = |(host, port): &Address| {
+            let mut configured = self.configured.iter();
+            configured.any(|listed| listed.port == *port && listed.host.eq_ignore_ascii_case(host))
+        };
+        let others = voters.iter().filter(|voter| voter.key.id != self.local_id);
+        let addresses = others.filter_map(|voter| address_of(voter, &self.listener));
+        addresses.filter(|address| !is_listed(address)).collect()
+    }
+
     /// Picks the next known controller, round-robin.
     fn next(&mut self, voters: &VoterSet) -> Option<Address> {
         let others = voters.ids().filter(|id| *id != self.local_id);

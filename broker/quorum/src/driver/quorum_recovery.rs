@@ -16,11 +16,10 @@ use raft::{Batch, ControlRecord, ControlRecords as _, Position, Quorum, Vote, Vo
 
 use crate::active::ActiveController;
 use crate::driver::DriverError;
-use crate::driver::startup::{ControlError, recover_quorums};
+use crate::driver::startup::{ControlError, StoredQuorum};
 use crate::driver::thread::ControlOptions;
 use crate::executor;
 use crate::format::bootstrap::BootstrapMetadata;
-use crate::format::initial_quorum::QuorumSources;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches;
 use crate::log::disk_full::DiskFullPolicy;
@@ -73,15 +72,13 @@ impl SurvivingVoter {
         {
             return Err(ControlError::HalfInstalled);
         }
-        let found = QuorumSources {
-            own: &local,
-            listener: &options.listener,
-            configured: &options.configured,
-            formatted: BootstrapMetadata::read(&options.data_dir)?.quorum,
-            is_standalone: false,
-            is_own_host: host::host_name::is_own,
+        let stored = StoredQuorum {
+            is_new: false,
+            formatted: &BootstrapMetadata::read(&options.data_dir)?,
+            log: &log,
+            snapshot: log.snapshot.as_ref(),
         };
-        let (_, snapshot_quorum) = recover_quorums(found, &log, log.snapshot.as_ref())?;
+        let (_, snapshot_quorum) = stored.recover(&options, &local)?;
         let latest_voters = log
             .batches
             .iter()

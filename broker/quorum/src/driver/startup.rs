@@ -11,7 +11,6 @@ use async_channel::Sender;
 use config::Settings;
 use config::cluster::ControllerAddress;
 use config::listeners::SecurityProtocol;
-use host::host_name;
 use host::random::random_source;
 use metadata::delta;
 use metadata::image::{ClusterImage, directories};
@@ -25,7 +24,10 @@ use crate::driver::peers::Peers;
 use crate::driver::thread::ControlOptions;
 use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
 use crate::format::bootstrap::{BootstrapError, BootstrapMetadata};
-use crate::format::initial_quorum::{NotFormatted, QuorumSources, initial_quorum};
+use crate::format::data_dirs;
+use crate::format::first_quorum::first_quorum;
+use crate::format::initial_quorum::{History, InitialQuorumError, QuorumSources, initial_quorum};
+use crate::format::location::locate;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches::{self, Entry};
 use crate::log::checkpoint;
@@ -41,7 +43,7 @@ pub enum ControlError {
     #[error(transparent)]
     Driver(#[from] DriverError),
     #[error(transparent)]
-    NotFormatted(#[from] NotFormatted),
+    InitialQuorum(#[from] InitialQuorumError),
     #[error(transparent)]
     Formatted(#[from] BootstrapError),
     #[error(
@@ -125,7 +127,8 @@ impl Prepared {
     }
 }
 
-/// Rejects a directory that belongs to another node or cluster, or that must be formatted first. Read-only.
+/// Rejects a directory that belongs to another node or cluster, or with which the node can neither create a cluster
+/// nor join one. Read-only.
 ///
 /// # Errors
 /// The directory is rejected, or its files are unreadable.
@@ -137,22 +140,19 @@ pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
         }
         return Ok(());
     }
-    if let Some(identity) = MetaProperties::load(&settings.metadata_dir)? {
-        return Ok(identity.check(settings.node_id, settings.cluster_id.as_deref())?);
+    let identity = MetaProperties::load(&settings.metadata_dir)?;
+    if let Some(identity) = &identity {
+        identity.check(settings.node_id, settings.cluster_id.as_deref())?;
+        if data_dirs::has_metadata_log(&settings.metadata_dir) {
+            return Ok(()); // `start` checks the quorum when it has read the log
+        }
     }
     let endpoints = controller_endpoints(settings);
-    let found = QuorumSources {
-        own: &voter(settings.node_id, directories::UNASSIGNED, &endpoints),
-        listener: &cluster.controller_listener,
-        configured: &cluster.controllers,
-        formatted: BootstrapMetadata::read(&settings.metadata_dir)?.quorum,
-        is_standalone: true,
-        is_own_host: host_name::is_own,
-    };
-    let may_join = cluster.auto_joins_quorum && settings.cluster_id.is_some();
-    if !(may_join && found.names_only_other_nodes()) {
-        initial_quorum(found)?;
-    }
+    let own = voter(settings.node_id, directories::UNASSIGNED, &endpoints);
+    let formatted = BootstrapMetadata::read(&settings.metadata_dir)?;
+    let auto_joins = cluster.auto_joins_quorum && settings.cluster_id.is_some();
+    let history = History::without_log(&formatted, identity.is_some(), auto_joins);
+    first_quorum(settings, &own, &formatted, history)?;
     Ok(())
 }
 
@@ -262,17 +262,19 @@ pub(crate) fn start(
     if snapshot.is_none() && records_of(recovered.batches.iter()).next().is_none() {
         formatted.check_supported()?;
     }
-    let mut found = QuorumSources {
-        own: &local,
-        listener: &options.listener,
-        configured: &options.configured,
-        formatted: formatted.quorum,
-        is_standalone: false,
-        is_own_host: host_name::is_own,
+    let stored = StoredQuorum {
+        is_new,
+        formatted: &formatted,
+        log: &recovered,
+        snapshot: snapshot.as_ref(),
     };
-    found.keep_static_for_older_brokers(&formatted.records);
-    found.is_standalone = is_new && !joins_unformatted(&options, &found);
-    let (configured, quorum) = recover_quorums(found, &recovered, snapshot.as_ref())?;
+    let (configured, quorum) = stored.recover(&options, &local)?;
+    if is_new && configured.voters.is_empty() {
+        tracing::info!(
+            "joining the quorum of controller.quorum.bootstrap.servers; to create a new cluster instead, empty the \
+             directory and run millrace storage format --standalone"
+        );
+    }
     let state = RecoveredState {
         vote: recovered.vote,
         snapshot: snapshot
@@ -313,46 +315,64 @@ pub(crate) fn start(
     )?)
 }
 
-/// Whether a node with a new directory joins an existing quorum instead of creating one. Logs the decision.
-fn joins_unformatted(options: &ControlOptions, found: &QuorumSources<'_>) -> bool {
-    if !options.auto_joins || !found.names_only_other_nodes() {
-        return false;
-    }
-    let has_cluster_id = options.cluster_id.is_some();
-    if has_cluster_id {
-        tracing::info!(
-            "joining the quorum of controller.quorum.bootstrap.servers; to create a new cluster instead, empty the \
-             directory and run millrace storage format --standalone"
-        );
-    } else {
-        tracing::warn!(
-            "creating a new cluster although controller.quorum.bootstrap.servers names another node; to join its \
-             cluster, empty the directory and set cluster.id"
-        );
-    }
-    has_cluster_id
+/// What the metadata directory holds about the quorum.
+pub(crate) struct StoredQuorum<'a> {
+    /// Whether this startup has created `meta.properties`.
+    pub is_new: bool,
+    pub formatted: &'a BootstrapMetadata,
+    pub log: &'a RecoveredLog,
+    pub snapshot: Option<&'a Snapshot>,
 }
 
-/// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
-/// snapshot.
-pub(crate) fn recover_quorums(
-    mut found: QuorumSources<'_>,
-    recovered: &RecoveredLog,
-    snapshot: Option<&Snapshot>,
-) -> Result<(Quorum, Quorum), ControlError> {
-    let snapshot_quorum = match snapshot {
-        Some(snapshot) => checkpoint::scan(&snapshot.data, drop).map_err(DriverError::from)?,
-        None => Quorum::default(),
-    };
-    let mut batches = recovered.batches.iter();
-    let has_voter_records =
-        snapshot_quorum.kraft_version > 0 || batches.any(|batch| batch.voters.is_some());
-    found.is_standalone |= !has_voter_records && recovered.vote.voted == Some(found.own.key);
-    let configured = initial_quorum(found)?;
-    Ok(match snapshot_quorum.kraft_version {
-        0 => (configured.clone(), configured),
-        _ => (configured, snapshot_quorum),
-    })
+impl StoredQuorum<'_> {
+    /// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
+    /// snapshot.
+    pub(crate) fn recover(
+        &self,
+        options: &ControlOptions,
+        own: &Voter,
+    ) -> Result<(Quorum, Quorum), ControlError> {
+        let snapshot_quorum = match self.snapshot {
+            Some(snapshot) => checkpoint::scan(&snapshot.data, drop).map_err(DriverError::from)?,
+            None => Quorum::default(),
+        };
+        let auto_joins = options.auto_joins && options.cluster_id.is_some();
+        let configured = initial_quorum(&QuorumSources {
+            own,
+            listener: &options.listener,
+            configured: &options.configured,
+            formatted: self.formatted,
+            history: self.history(&snapshot_quorum, own, auto_joins),
+            locate: &|server| locate(server, &options.listeners),
+        })?;
+        Ok(match snapshot_quorum.kraft_version {
+            0 => (configured.clone(), configured),
+            _ => (configured, snapshot_quorum),
+        })
+    }
+
+    fn history(&self, snapshot_quorum: &Quorum, own: &Voter, auto_joins: bool) -> History {
+        let newest_first = || self.log.batches.iter().rev();
+        let in_log = newest_first().find_map(|batch| batch.voters.as_ref());
+        let in_snapshot = (snapshot_quorum.kraft_version > 0).then_some(&snapshot_quorum.voters);
+        if let Some(voters) = in_log.or(in_snapshot) {
+            let is_sole_voter = voters.is_only(own.key);
+            return History::DynamicQuorum { is_sole_voter };
+        }
+        let is_empty = self.snapshot.is_none() && self.log.batches.is_empty();
+        if is_empty || self.formatted.joins {
+            return History::without_log(self.formatted, !self.is_new, auto_joins);
+        }
+        let has_led_alone = match newest_first().find_map(batches::electorate) {
+            Some(voters) => voters.iter().all(|id| *id == own.key.id),
+            None => self.log.vote.voted.is_some_and(|key| key.id == own.key.id),
+        };
+        if has_led_alone {
+            History::Standalone
+        } else {
+            History::StaticQuorum
+        }
+    }
 }
 
 struct RandomFn<F>(F);

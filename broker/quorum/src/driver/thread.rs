@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use async_channel::Receiver;
 use config::cluster::{ControllerAddress, QuorumTimeouts};
+use config::effective::Listener;
 use controller::ControllerSettings;
 use host::process_metrics::ProcessMetric;
 use host::random::random_source;
@@ -46,6 +47,8 @@ pub struct ControlOptions {
     pub cluster_id: Option<String>,
     /// The advertised controller endpoints. If there are none, the controller serves only the local broker.
     pub controllers: Vec<BrokerEndpoint>,
+    /// All listeners, by which the node recognizes itself among the bootstrap servers.
+    pub listeners: Vec<Listener>,
     /// The listener that controllers use to connect to each other.
     pub listener: String,
     /// The voters and bootstrap servers of the configuration.

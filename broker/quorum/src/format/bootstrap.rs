@@ -1,5 +1,5 @@
 //! Reads and writes the files that `storage format` leaves for the first startup: the initial voters and the
-//! bootstrap records. They are the same files as those of Apache Kafka's tool. Shell.
+//! bootstrap records. They are the same files as those of Apache Kafka's tool, apart from `formatted-to-join`. Shell.
 //!
 //! Up to Kafka 4.3 the records are in `bootstrap.checkpoint`. From 4.4 on they are in the first snapshot of the
 //! metadata log, with the voters. Both layouts are read; the older one is written, which every release reads.
@@ -16,10 +16,13 @@ use runtime::clock;
 use storage::durable_file;
 
 use crate::log::checkpoint::{self, CheckpointError, SnapshotContents};
+use crate::log::markers;
 use crate::log::metadata_log::{BOOTSTRAP_SNAPSHOT, DIRECTORY};
 
 /// The file with the bootstrap records.
 pub(crate) const BOOTSTRAP: &str = "bootstrap.checkpoint";
+/// An empty file that records `--no-initial-controllers`.
+const JOIN_MARKER: &str = "formatted-to-join";
 
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
@@ -52,6 +55,8 @@ pub struct BootstrapMetadata {
     pub quorum: Option<Quorum>,
     /// The bootstrap records. If there are none, the defaults of this release apply.
     pub records: Vec<MetadataRecord>,
+    /// Whether Millrace formatted the directory with `--no-initial-controllers`.
+    pub joins: bool,
 }
 
 impl BootstrapMetadata {
@@ -76,6 +81,7 @@ impl BootstrapMetadata {
         Ok(Self {
             quorum: Some(quorum).filter(|quorum| !quorum.voters.is_empty()),
             records,
+            joins: directory.join(JOIN_MARKER).exists(),
         })
     }
 
@@ -102,11 +108,25 @@ impl BootstrapMetadata {
         Ok(())
     }
 
+    /// Writes the files, and removes those that an interrupted run with other options has left.
+    ///
     /// # Errors
     /// The directory cannot be written to.
     pub fn write(self, directory: &Path) -> io::Result<()> {
         let bytes = |contents: SnapshotContents| contents.encode(0, clock::now_ms(), 0);
-        let Self { quorum, records } = self;
+        let Self {
+            quorum,
+            records,
+            joins,
+        } = self;
+        let log = directory.join(DIRECTORY);
+        let first_snapshot = checkpoint::file_name(BOOTSTRAP_SNAPSHOT);
+        markers::remove(&log, &first_snapshot)?;
+        if joins {
+            durable_file::replace(directory, JOIN_MARKER, b"")?;
+        } else {
+            markers::remove(directory, JOIN_MARKER)?;
+        }
         let first = SnapshotContents {
             records,
             quorum: Quorum::default(),
@@ -115,12 +135,11 @@ impl BootstrapMetadata {
         let Some(quorum) = quorum else {
             return Ok(());
         };
-        let log = directory.join(DIRECTORY);
         fs::create_dir_all(&log)?;
         durable_file::sync_directory(directory)?;
         let records = Vec::new();
         let voters = bytes(SnapshotContents { records, quorum });
-        durable_file::replace(&log, &checkpoint::file_name(BOOTSTRAP_SNAPSHOT), &voters)
+        durable_file::replace(&log, &first_snapshot, &voters)
     }
 }
 
@@ -175,17 +194,26 @@ mod tests {
         let formatted = BootstrapMetadata {
             quorum: Some(quorum),
             records: vec![level(METADATA_VERSION, 30), level("group.version", 1)],
+            joins: false,
         };
-        formatted.clone().write(folder.path()).unwrap();
-        assert_eq!(BootstrapMetadata::read(folder.path()).unwrap(), formatted);
+        let joining = BootstrapMetadata {
+            quorum: None,
+            joins: true,
+            ..formatted.clone()
+        };
+        // Nothing remains of the previous files.
+        for written in [&formatted, &joining, &formatted] {
+            written.clone().write(folder.path()).unwrap();
+            assert_eq!(&BootstrapMetadata::read(folder.path()).unwrap(), written);
+        }
     }
 
     #[test]
     fn the_records_of_the_first_snapshot_take_precedence() {
         let folder = tempfile::tempdir().unwrap();
         let older = BootstrapMetadata {
-            quorum: None,
             records: vec![level(METADATA_VERSION, 30)],
+            ..BootstrapMetadata::default()
         };
         older.write(folder.path()).unwrap();
         let records = vec![level(METADATA_VERSION, 27), level("group.version", 1)];
@@ -204,9 +232,13 @@ mod tests {
     #[test]
     fn unsupported_levels_are_rejected() {
         let check = |records| {
-            let quorum = None;
-            let checked = BootstrapMetadata { quorum, records }.check_supported();
-            checked.map_err(|error| error.to_string())
+            let formatted = BootstrapMetadata {
+                records,
+                ..BootstrapMetadata::default()
+            };
+            formatted
+                .check_supported()
+                .map_err(|error| error.to_string())
         };
         let version = || level(METADATA_VERSION, 33);
         assert_eq!(check(Vec::new()), Ok(()));

@@ -39,7 +39,7 @@ pub enum DataDirsError {
     #[error(
         "{} has partitions ({partition} is one), but {} has no metadata log that knows them: is a disk not mounted, is \
          metadata.log.dir not set as it was, or is a part of a backup missing? Bring {DIRECTORY} and meta.properties back \
-         there. To begin without these records, move the partitions' directories away", data.display(), metadata.display()
+         there. To begin without these records, move the partitions' directories and each meta.properties away", data.display(), metadata.display()
     )]
     NoMetadata {
         data: PathBuf,
@@ -208,6 +208,18 @@ pub fn check_additional(additional: &Path, metadata: &Path) -> Result<(), DataDi
         }),
         None => Ok(()),
     }
+}
+
+/// Whether a directory has a metadata log that is not empty.
+pub fn has_metadata_log(path: &Path) -> bool {
+    metadata_writer(&path.join(DIRECTORY)).is_ok_and(|writer| writer != MetadataWriter::Absent)
+}
+
+/// Whether a directory has a cluster id, and was formatted or served from. An interrupted first startup leaves only
+/// the id.
+pub(crate) fn belongs_to_cluster(path: &Path) -> bool {
+    let has = |name: &&str| path.join(name).exists();
+    matches!(identity(path), Ok(Some(_))) && (has(&BOOTSTRAP) || MILLRACE_FILES.iter().any(has))
 }
 
 /// Whether two paths lead to one directory.

@@ -1,7 +1,9 @@
 //! Determines the initial voters, which apply until the log names any: those that the directory was formatted
-//! with, the configured ones, or this node alone. Pure.
+//! with, the configured ones, this node alone, or none for a node that joins a cluster. Pure.
+//!
+//! A node becomes the only voter only if neither its directory nor its configuration points to another controller.
 
-use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use config::cluster::ControllerAddress;
@@ -9,121 +11,203 @@ use metadata::image::METADATA_VERSION;
 use metadata::records::MetadataRecord;
 use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 
+use crate::format::bootstrap::BootstrapMetadata;
+
 /// 3.9-IV0, the first level of a release that has `kraft.version` 1.
 const DYNAMIC_QUORUM_METADATA_VERSION: i16 = 21;
 
+/// What the metadata directory shows of this node's quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum History {
+    /// The directory has no `meta.properties`. `auto_joins` is set if the node has
+    /// `controller.quorum.auto.join.enable` and a `cluster.id`.
+    Unformatted { auto_joins: bool },
+    /// The directory has only `meta.properties`, as after an interrupted first startup.
+    Identified,
+    /// The directory was formatted without voters. Kafka's tool writes the same files for a static quorum as for
+    /// `--no-initial-controllers`.
+    FormattedWithoutVoters,
+    /// Millrace formatted the directory with `--no-initial-controllers`.
+    FormattedToJoin,
+    /// The log names no voters, and this node has led it alone.
+    Standalone,
+    /// The log names no voters, and belongs to a static quorum with other controllers.
+    StaticQuorum,
+    /// The log names its voters.
+    DynamicQuorum { is_sole_voter: bool },
+}
+
+impl History {
+    /// The history of a directory whose log is empty.
+    pub(crate) fn without_log(
+        formatted: &BootstrapMetadata,
+        has_identity: bool,
+        auto_joins: bool,
+    ) -> Self {
+        if !has_identity {
+            Self::Unformatted { auto_joins }
+        } else if formatted.joins {
+            Self::FormattedToJoin
+        } else if formatted.records.is_empty() {
+            Self::Identified
+        } else {
+            Self::FormattedWithoutVoters
+        }
+    }
+}
+
+/// Where a bootstrap server is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Location {
+    ThisNode,
+    /// Nothing listens at this address of this machine, and it probably means this node.
+    Unused,
+    OtherNode,
+}
+
 /// What is known about the quorum at startup.
-#[derive(Debug)]
-pub struct QuorumSources<'a> {
+pub(crate) struct QuorumSources<'a> {
     pub own: &'a Voter,
     /// The listener that controllers use to connect to each other.
     pub listener: &'a str,
     pub configured: &'a [ControllerAddress],
-    /// What the directory was formatted with.
-    pub formatted: Option<Quorum>,
-    /// The node has not been assigned to a quorum: the directory is new, or the node has led a log that names
-    /// no voters.
-    pub is_standalone: bool,
-    /// Whether a host name or address is this machine's.
-    pub is_own_host: fn(&str) -> bool,
+    pub formatted: &'a BootstrapMetadata,
+    pub history: History,
+    /// It may wait for a name server, so it is called only if the result matters.
+    pub locate: &'a dyn Fn(&ControllerAddress) -> Location,
+}
+
+/// Why a node can neither create a cluster nor join one.
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+pub enum InitialQuorumError {
+    #[error(
+        "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: run millrace storage \
+         format with --no-initial-controllers to join their cluster, or with --initial-controllers or --standalone to create \
+         one. A standalone node needs no formatting if its only bootstrap server is its advertised controller listener"
+    )]
+    NotFormatted,
+    #[error(
+        "this directory was formatted to join a cluster, and the configuration names no other controller: list the cluster's \
+         controllers in controller.quorum.bootstrap.servers. To create a new cluster instead, empty the directory and run \
+         millrace storage format --standalone"
+    )]
+    NoOtherController,
+    #[error(
+        "this directory has the metadata of a standalone node, and controller.quorum.bootstrap.servers names other nodes: to \
+         keep its data, start it once with its own controller listener as the only bootstrap server. To join their cluster, \
+         empty the directory and run millrace storage format --no-initial-controllers"
+    )]
+    HasOwnCluster,
+    #[error(
+        "this directory has the metadata of a static quorum, and the configuration names no other controller: restore \
+         controller.quorum.voters. If the others are permanently lost, then run millrace cluster recover-quorum"
+    )]
+    StaticVotersMissing,
+    #[error(
+        "{} belongs to a cluster, but this node has no metadata log: is a disk not mounted, or has process.roles changed? To \
+         join that cluster, list its controllers in controller.quorum.bootstrap.servers and run millrace storage format \
+         --no-initial-controllers. To create a new cluster, empty all log directories", .0.display()
+    )]
+    MetadataLost(PathBuf),
+}
+
+/// # Errors
+/// The directory and the configuration disagree on whether the cluster has other controllers.
+pub(crate) fn initial_quorum(found: &QuorumSources<'_>) -> Result<Quorum, InitialQuorumError> {
+    if let Some(formatted) = &found.formatted.quorum {
+        return Ok(formatted.clone());
+    }
+    if found.static_voters().count() > 1 {
+        return Ok(found.static_quorum());
+    }
+    Ok(if is_sole_voter(found)? {
+        found.own_quorum()
+    } else {
+        Quorum {
+            kraft_version: 1,
+            voters: Arc::default(),
+        }
+    })
+}
+
+/// Whether the node is the only voter. Otherwise it learns the voters from the log.
+fn is_sole_voter(found: &QuorumSources<'_>) -> Result<bool, InitialQuorumError> {
+    let has_listener = !found.own.endpoints.is_empty();
+    let has_static_voter = found.static_voters().next().is_some();
+    let server_count = found.bootstrap_servers().count();
+    let names_others = || server_count > 1 || found.locations().any(|at| at == Location::OtherNode);
+    let joins_or = |error| {
+        let can_join = found.locations().any(|at| at != Location::ThisNode);
+        if can_join { Ok(false) } else { Err(error) }
+    };
+    match found.history {
+        History::DynamicQuorum { is_sole_voter } => Ok(is_sole_voter),
+        History::Unformatted { auto_joins: true } if found.names_only_other_nodes() => Ok(false),
+        History::Unformatted { .. } if names_others() => Err(InitialQuorumError::NotFormatted),
+        History::Identified => Ok(!names_others()),
+        // Without a controller listener, a single bootstrap server is a leftover that has never had an effect.
+        History::Standalone if (has_listener || server_count > 1) && names_others() => {
+            Err(InitialQuorumError::HasOwnCluster)
+        }
+        History::Unformatted { .. } | History::Standalone => Ok(true),
+        History::FormattedWithoutVoters if has_static_voter => Ok(!names_others()),
+        // The voters of a node without a controller listener are not recorded.
+        History::FormattedWithoutVoters if !has_listener && server_count == 0 => Ok(true),
+        History::FormattedWithoutVoters | History::FormattedToJoin => {
+            joins_or(InitialQuorumError::NoOtherController)
+        }
+        History::StaticQuorum => joins_or(InitialQuorumError::StaticVotersMissing),
+    }
 }
 
 impl QuorumSources<'_> {
-    /// Whether there are bootstrap servers and no static voters, and none of the servers is this node.
-    pub(crate) fn names_only_other_nodes(&self) -> bool {
-        let is_other = |address: &ControllerAddress| address.id.is_none() && !self.is_own(address);
-        !self.configured.is_empty() && self.configured.iter().all(is_other)
+    fn bootstrap_servers(&self) -> impl Iterator<Item = &ControllerAddress> {
+        let addresses = self.configured.iter();
+        addresses.filter(|address| address.id.is_none())
     }
 
-    /// Keeps a single configured voter static if the `bootstrap` records have a `metadata.version` whose brokers
-    /// cannot follow a dynamic quorum.
-    pub(crate) fn keep_static_for_older_brokers(&mut self, bootstrap: &[MetadataRecord]) {
+    fn locations(&self) -> impl Iterator<Item = Location> {
+        self.bootstrap_servers().map(self.locate)
+    }
+
+    /// Whether there are bootstrap servers and no static voters, and none of the servers is this node.
+    fn names_only_other_nodes(&self) -> bool {
+        !self.configured.is_empty()
+            && self.static_voters().next().is_none()
+            && self.locations().all(|at| at != Location::ThisNode)
+    }
+
+    fn static_voters(&self) -> impl Iterator<Item = Voter> {
+        let addresses = self.configured.iter();
+        addresses.filter_map(|address| Some(static_voter(address.id?, address, self.listener)))
+    }
+
+    fn static_quorum(&self) -> Quorum {
+        Quorum {
+            kraft_version: 0,
+            voters: Arc::new(VoterSet::new(self.static_voters())),
+        }
+    }
+
+    /// The quorum of this node alone. It is dynamic, so that it can grow, unless the node has no controller listener,
+    /// or is a static voter and was formatted for brokers that cannot follow a dynamic quorum.
+    fn own_quorum(&self) -> Quorum {
         let is_older = |record: &MetadataRecord| {
             matches!(record, MetadataRecord::FeatureLevel(feature)
                 if feature.name == METADATA_VERSION && feature.feature_level < DYNAMIC_QUORUM_METADATA_VERSION)
         };
-        let own_id = self.own.key.id;
-        if let [address] = self.configured
-            && address.id == Some(own_id)
-            && bootstrap.iter().any(is_older)
-        {
-            let voter = configured_voter(own_id, address, self.listener);
-            self.formatted.get_or_insert_with(|| Quorum {
-                kraft_version: 0,
-                voters: Arc::new(VoterSet::new([voter])),
-            });
+        if self.static_voters().next().is_some() && self.formatted.records.iter().any(is_older) {
+            return self.static_quorum();
+        }
+        Quorum {
+            kraft_version: i16::from(!self.own.endpoints.is_empty()),
+            voters: Arc::new(VoterSet::new([self.own.clone()])),
         }
     }
-
-    fn is_own(&self, address: &ControllerAddress) -> bool {
-        let endpoints = self.own.endpoints.iter();
-        let mut on_same_port = endpoints.filter(|own| own.port == address.port);
-        on_same_port.any(|own| {
-            match (own.host.parse::<IpAddr>(), address.host.parse::<IpAddr>()) {
-                // Several nodes of one machine may use the same port on different loopback addresses.
-                (Ok(own), Ok(other)) if own.is_loopback() && other.is_loopback() => own == other,
-                _ => {
-                    own.host.eq_ignore_ascii_case(&address.host)
-                        || (self.is_own_host)(&address.host)
-                }
-            }
-        })
-    }
 }
 
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error(
-    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: specify the initial \
-     controllers (millrace storage format --initial-controllers, --standalone or --no-initial-controllers, as for Apache \
-     Kafka), or list all of them in controller.quorum.voters"
-)]
-pub struct NotFormatted;
-
-/// # Errors
-/// Other nodes are configured without their ids, and the directory is not formatted.
-pub fn initial_quorum(found: QuorumSources<'_>) -> Result<Quorum, NotFormatted> {
-    let QuorumSources {
-        own,
-        listener,
-        configured,
-        is_standalone,
-        ..
-    } = found;
-    if let Some(formatted) = found.formatted {
-        return Ok(formatted);
-    }
-    let voters: Vec<Voter> = (configured.iter())
-        .filter_map(|address| Some(configured_voter(address.id?, address, listener)))
-        .collect();
-    if voters.len() > 1 {
-        return Ok(Quorum {
-            kraft_version: 0,
-            voters: Arc::new(VoterSet::new(voters)),
-        });
-    }
-    // Kafka's sample configuration has one address, which users often leave unchanged when they change the
-    // listener's port.
-    let has_other_nodes =
-        configured.len() > 1 || (!is_standalone && found.names_only_other_nodes());
-    if voters.is_empty() && has_other_nodes {
-        return if is_standalone {
-            Err(NotFormatted)
-        } else {
-            // Formatted without initial controllers, so the node joins an existing quorum.
-            Ok(Quorum {
-                kraft_version: 1,
-                voters: Arc::default(),
-            })
-        };
-    }
-    Ok(Quorum {
-        kraft_version: i16::from(!own.endpoints.is_empty()),
-        voters: Arc::new(VoterSet::new([own.clone()])),
-    })
-}
-
-/// A statically configured voter, of which only the id and address are known.
-fn configured_voter(id: i32, address: &ControllerAddress, listener: &str) -> Voter {
+/// Of a static voter only the id and address are known.
+fn static_voter(id: i32, address: &ControllerAddress, listener: &str) -> Voter {
     let directory = DirectoryId::NONE;
     Voter {
         key: ReplicaKey { id, directory },
@@ -145,82 +229,130 @@ mod tests {
     use super::*;
     use crate::log::voters::voter;
 
-    fn address(id: Option<i32>, port: u16) -> ControllerAddress {
-        let host = String::from("localhost");
-        ControllerAddress { id, host, port }
-    }
+    const NEW: History = History::Unformatted { auto_joins: false };
 
+    /// `configured` has hosts, with the ids of static voters, such as `1@own,other`.
     fn decide(
-        configured: &[ControllerAddress],
-        is_standalone: bool,
-    ) -> Result<(i16, Vec<i32>), NotFormatted> {
-        let endpoint = BrokerEndpoint {
+        history: History,
+        configured: &str,
+        has_listener: bool,
+        formatted: &BootstrapMetadata,
+    ) -> Result<Quorum, InitialQuorumError> {
+        let address = |text: &str| {
+            let (id, host) = text.split_once('@').unwrap_or(("", text));
+            ControllerAddress {
+                id: id.parse().ok(),
+                host: host.to_owned(),
+                port: 9093,
+            }
+        };
+        let endpoint = has_listener.then(|| BrokerEndpoint {
             listener: String::from("CONTROLLER"),
-            host: String::from("localhost"),
+            host: String::from("own"),
             port: 9093,
             security_protocol: 0,
-        };
-        let quorum = initial_quorum(QuorumSources {
-            own: &voter(1, Uuid::from_u128(5), &[endpoint]),
+        });
+        let configured: Vec<_> = configured.split_terminator(',').map(address).collect();
+        initial_quorum(&QuorumSources {
+            own: &voter(1, Uuid::from_u128(5), endpoint.as_slice()),
             listener: "CONTROLLER",
-            configured,
-            formatted: None,
-            is_standalone,
-            is_own_host: |host| host == "alias",
-        })?;
-        Ok((quorum.kraft_version, quorum.voters.ids().collect()))
+            configured: &configured,
+            formatted,
+            history,
+            locate: &|address| match address.host.as_str() {
+                "own" => Location::ThisNode,
+                "unused" => Location::Unused,
+                _ => Location::OtherNode,
+            },
+        })
+    }
+
+    fn outcome(history: History, configured: &str, has_listener: bool) -> &'static str {
+        let formatted = BootstrapMetadata::default();
+        let quorum = decide(history, configured, has_listener, &formatted);
+        match quorum.map(|quorum| quorum.voters.len()) {
+            Ok(0) => "joins",
+            Ok(1) => "alone",
+            Ok(_) => "static",
+            Err(_) => "fails",
+        }
     }
 
     #[test]
-    fn a_node_is_standalone_unless_others_are_configured() {
-        assert_eq!(decide(&[], true), Ok((1, vec![1])));
-        assert_eq!(decide(&[address(Some(1), 9093)], true), Ok((1, vec![1])));
-        assert_eq!(decide(&[address(None, 9093)], true), Ok((1, vec![1])));
-        assert_eq!(decide(&[address(None, 9193)], true), Ok((1, vec![1])));
-        assert_eq!(decide(&[address(None, 9193)], false), Ok((1, vec![])));
-        let three = [1, 2, 3].map(|id| address(Some(id), 9092 + u16::try_from(id).unwrap()));
-        assert_eq!(decide(&three, true), Ok((0, vec![1, 2, 3])));
+    fn a_node_is_the_only_voter_only_if_nothing_points_to_another() {
+        let configurations = [
+            "",
+            "own",
+            "unused",
+            "other",
+            "own,other",
+            "1@own",
+            "1@own,other",
+            "1@own,2@other",
+        ];
+        let dynamic = |is_sole_voter| History::DynamicQuorum { is_sole_voter };
+        for (history, expected) in [
+            (NEW, "alone alone alone fails fails alone fails static"),
+            (
+                History::Unformatted { auto_joins: true },
+                "alone alone joins joins fails alone fails static",
+            ),
+            (
+                History::Identified,
+                "alone alone alone joins joins alone joins static",
+            ),
+            (
+                History::FormattedWithoutVoters,
+                "fails fails joins joins joins alone joins static",
+            ),
+            (
+                History::FormattedToJoin,
+                "fails fails joins joins joins fails joins static",
+            ),
+            (
+                History::Standalone,
+                "alone alone alone fails fails alone fails static",
+            ),
+            (
+                History::StaticQuorum,
+                "fails fails joins joins joins fails joins static",
+            ),
+            (
+                dynamic(true),
+                "alone alone alone alone alone alone alone static",
+            ),
+            (
+                dynamic(false),
+                "joins joins joins joins joins joins joins static",
+            ),
+        ] {
+            let found = configurations.map(|configured| outcome(history, configured, true));
+            assert_eq!(found.join(" "), expected, "{history:?}");
+        }
+    }
+
+    #[test]
+    fn a_node_without_a_controller_listener_is_standalone_unless_it_is_meant_to_join() {
+        assert_eq!(outcome(History::FormattedWithoutVoters, "", false), "alone");
+        assert_eq!(outcome(History::Standalone, "other", false), "alone");
+        assert_eq!(outcome(History::FormattedToJoin, "", false), "fails");
+        assert_eq!(outcome(NEW, "other", false), "fails");
     }
 
     #[test]
     fn a_single_voter_stays_static_below_kafka_3_9() {
-        let is_static = |feature_level| {
-            let mut found = QuorumSources {
-                own: &voter(1, Uuid::from_u128(5), &[]),
-                listener: "CONTROLLER",
-                configured: &[address(Some(1), 9093)],
-                formatted: None,
-                is_standalone: false,
-                is_own_host: |_| false,
-            };
-            let name = METADATA_VERSION.to_owned();
-            found.keep_static_for_older_brokers(&[FeatureLevelRecord {
-                name,
+        let kraft_version = |feature_level| {
+            let level = FeatureLevelRecord {
+                name: METADATA_VERSION.to_owned(),
                 feature_level,
-            }
-            .into()]);
-            found
-                .formatted
-                .is_some_and(|quorum| quorum.kraft_version == 0)
+            };
+            let formatted = BootstrapMetadata {
+                records: vec![level.into()],
+                ..BootstrapMetadata::default()
+            };
+            let quorum = decide(History::FormattedWithoutVoters, "1@own", true, &formatted);
+            quorum.unwrap().kraft_version
         };
-        assert_eq!([20, 21].map(is_static), [true, false]);
-    }
-
-    #[test]
-    fn the_same_port_on_another_host_is_another_node() {
-        let on = |host: &str| ControllerAddress {
-            host: host.to_owned(),
-            ..address(None, 9093)
-        };
-        assert_eq!(decide(&[on("other")], false), Ok((1, vec![])));
-        assert_eq!(decide(&[on("alias")], false), Ok((1, vec![1])));
-        assert_eq!(decide(&[on("localhost")], false), Ok((1, vec![1])));
-    }
-
-    #[test]
-    fn bootstrap_servers_require_a_formatted_directory() {
-        let others = [address(None, 9093), address(None, 9193)];
-        assert_eq!(decide(&others, true), Err(NotFormatted));
-        assert_eq!(decide(&others, false), Ok((1, Vec::new())));
+        assert_eq!([20, 21].map(kraft_version), [0, 1]);
     }
 }

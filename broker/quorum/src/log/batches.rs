@@ -85,6 +85,18 @@ pub(crate) fn to_raft_batches(records: &Bytes) -> Result<Vec<raft::Batch>, Metad
     Ok(raft_batches)
 }
 
+/// The voters of the `LeaderChange` record with which a leader begins its epoch, if this batch has one.
+pub(crate) fn electorate(batch: &raft::Batch) -> Option<Vec<i32>> {
+    let (batches, _) = split(&batch.bytes).ok()?;
+    let batch = batches.first().filter(|batch| batch.is_control)?;
+    let record = RecordIter::new(&batch.payload).next()?.ok()?;
+    let ControlRecord::LeaderChange { voters, .. } = ControlRecord::from_record(&record).ok()??
+    else {
+        return None;
+    };
+    Some(voters)
+}
+
 /// One record.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(

@@ -42,7 +42,8 @@ pub(crate) fn clear_loss(directory: &Path) -> io::Result<()> {
     remove(directory, RECORDS_LOST)
 }
 
-fn remove(directory: &Path, name: &str) -> io::Result<()> {
+/// Durably removes a file, if it exists.
+pub(crate) fn remove(directory: &Path, name: &str) -> io::Result<()> {
     match fs::remove_file(directory.join(name)) {
         Ok(()) => durable_file::sync_directory(directory),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

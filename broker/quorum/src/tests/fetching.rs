@@ -19,6 +19,7 @@ use protocol::types::Uuid;
 use crate::active::request::{ControlRequest, ControlResponse};
 use crate::driver::startup::ControlError;
 use crate::driver::thread::ControlOptions;
+use crate::format::initial_quorum::InitialQuorumError;
 use crate::log::checkpoint::SnapshotContents;
 use crate::log::voters::apply_control_record;
 use crate::tests::{Running, create, metadata_files, options, send, start_with};
@@ -210,7 +211,12 @@ fn a_log_that_names_its_voters_needs_no_formatting_to_find_others() {
     let (control, _published) = start_with(options(directory.path())).unwrap();
     control.stop();
     let led_alone = start_with(with_others(cluster_options(directory.path(), 9093)));
-    assert!(matches!(led_alone, Err(ControlError::NotFormatted(_))));
+    assert!(matches!(
+        led_alone,
+        Err(ControlError::InitialQuorum(
+            InitialQuorumError::HasOwnCluster
+        ))
+    ));
     let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     control.stop();
     let (control, _published) =

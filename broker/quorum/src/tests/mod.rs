@@ -53,6 +53,7 @@ fn options(data_dir: &Path) -> ControlOptions {
         data_dir: data_dir.to_owned(),
         cluster_id: None,
         controllers: Vec::new(),
+        listeners: Vec::new(),
         listener: String::from("CONTROLLER"),
         configured: Vec::new(),
         auto_joins: false,

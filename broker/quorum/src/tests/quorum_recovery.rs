@@ -42,7 +42,11 @@ fn the_last_of_three_voters_recovers_as_sole_voter() {
         voters: Arc::new(VoterSet::new(voters)),
     });
     let records = Vec::new();
-    let formatted = BootstrapMetadata { quorum, records };
+    let formatted = BootstrapMetadata {
+        quorum,
+        records,
+        joins: false,
+    };
     formatted.write(directory.path()).unwrap();
     identity.store(directory.path()).unwrap();
 

@@ -153,7 +153,7 @@ pub(crate) struct FormatArguments {
     /// Cluster id, the same on all nodes [default for a standalone node: a random id]
     #[arg(short = 't', long, value_name = "ID")]
     pub(crate) cluster_id: Option<String>,
-    /// Skip directories that are already formatted for other initial controllers
+    /// Skip directories that are already formatted with other options
     #[arg(short = 'g', long)]
     pub(crate) ignore_formatted: bool,
     /// Format the node as the only initial controller of a new cluster

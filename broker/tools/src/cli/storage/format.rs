@@ -1,6 +1,6 @@
 //! `millrace storage format`: writes the directories' ids, and the initial voters, features and
 //! SCRAM users of a new cluster. Shell. It validates and writes the same as Kafka's tool, except
-//! that a standalone node may omit all options.
+//! that a standalone node may omit all options, and that the same command may be repeated.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -12,13 +12,15 @@ use config::Settings;
 use controller::initial_features::{FeatureOptions, initial_levels};
 use host::owner::as_owner_of;
 use host::random::random_source;
+use metadata::image::METADATA_VERSION;
 use metadata::records::MetadataRecord;
 use metadata::uuid::random_id;
 use protocol::releases::name_of;
 use protocol::types::Uuid;
 use quorum::format::bootstrap::BootstrapMetadata;
 use quorum::format::data_dirs;
-use quorum::format::initial_quorum::{QuorumSources, initial_quorum};
+use quorum::format::first_quorum::first_quorum;
+use quorum::format::initial_quorum::History;
 use quorum::format::meta_properties::MetaProperties;
 use quorum::log::voters::{uuid_of, voter};
 use quorum::node_options::controller_endpoints;
@@ -45,10 +47,11 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
             None => unformatted.push(directory),
             Some(found) => {
                 found.check(settings.node_id, cluster_id.as_deref())?;
-                let is_other = directory == settings.metadata_dir
-                    && bootstrap.has_explicit_quorum
-                    && found.directory_id != bootstrap.directory_id;
-                if is_other && !arguments.ignore_formatted {
+                if data_dirs::is_same(&directory, &settings.metadata_dir)
+                    && settings.cluster.has_controller
+                    && !arguments.ignore_formatted
+                    && !bootstrap.is_repeated(&directory, &found, arguments)?
+                {
                     let directory = directory.display();
                     bail!(
                         "Log directory {directory} is already formatted. Use --ignore-formatted to ignore this directory \
@@ -87,6 +90,20 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
     Ok(text)
 }
 
+/// Whether the arguments determine the initial voters, features or users.
+pub(super) fn has_bootstrap_options(arguments: &FormatArguments) -> bool {
+    arguments.standalone
+        || arguments.no_initial_controllers
+        || arguments.initial_controllers.is_some()
+        || arguments.release_version.is_some()
+        || !arguments.feature.is_empty()
+        || has_users(arguments)
+}
+
+fn has_users(arguments: &FormatArguments) -> bool {
+    !(arguments.add_scram.is_empty() && arguments.add_scram_from.is_empty())
+}
+
 /// The state that a node finds at its first startup.
 struct Bootstrap {
     /// Id of the metadata directory.
@@ -97,6 +114,8 @@ struct Bootstrap {
     version: &'static str,
     /// Whether this controller was given `--initial-controllers` or `--no-initial-controllers`.
     has_explicit_quorum: bool,
+    /// Whether this controller was given `--no-initial-controllers`.
+    joins: bool,
 }
 
 impl Bootstrap {
@@ -113,14 +132,41 @@ impl Bootstrap {
         let listed = voters.and_then(|voters| voters.get(own.key.id));
         let has_explicit_quorum =
             arguments.initial_controllers.is_some() || arguments.no_initial_controllers;
-        let (level, records) = initial_records(arguments, !is_static)?;
+        let (level, mut records) = feature_records(arguments, !is_static)?;
+        records.extend(user_records(arguments, &[])?);
         Ok(Self {
             directory_id: uuid_of(listed.unwrap_or(&own).key),
             records,
             version: name_of(level),
             has_explicit_quorum: has_explicit_quorum && settings.cluster.has_controller,
+            joins: arguments.no_initial_controllers && settings.cluster.has_controller,
             quorum,
         })
+    }
+
+    /// Whether a formatted metadata directory already has everything that the arguments specify.
+    fn is_repeated(
+        &self,
+        directory: &Path,
+        identity: &MetaProperties,
+        arguments: &FormatArguments,
+    ) -> anyhow::Result<bool> {
+        let stored = BootstrapMetadata::read(directory)?;
+        // The initial voters are deleted with the first records of the log.
+        let are_deleted = stored.quorum.is_none() && data_dirs::has_metadata_log(directory);
+        let has_same_voters =
+            are_deleted || voter_ids(stored.quorum.as_ref()) == voter_ids(self.quorum.as_ref());
+        let has_quorum = if self.has_explicit_quorum {
+            has_same_voters && identity.directory_id == self.directory_id
+        } else {
+            !arguments.standalone || (has_same_voters && !stored.joins)
+        };
+        let release = arguments.release_version.as_ref().map(|_| METADATA_VERSION);
+        let features = arguments.feature.iter().map(|(name, _)| name.as_str());
+        let has_level = |name| level_of(&stored.records, name) == level_of(&self.records, name);
+        let has_levels = features.chain(release).all(has_level);
+        let users = user_records(arguments, &stored.records)?;
+        Ok(has_quorum && has_levels && users.iter().all(|user| stored.records.contains(user)))
     }
 
     /// Formats one directory and returns a description of its kind.
@@ -130,7 +176,7 @@ impl Bootstrap {
         settings: &Settings,
         cluster_id: &str,
     ) -> anyhow::Result<&'static str> {
-        let is_metadata = *directory == settings.metadata_dir;
+        let is_metadata = data_dirs::is_same(directory, &settings.metadata_dir);
         let quorum = self.quorum.clone().filter(|_| is_metadata);
         let kind = match &quorum {
             None if is_metadata => "metadata directory",
@@ -149,9 +195,12 @@ impl Bootstrap {
                 random_id(&mut random_source())
             },
         };
-        let records = self.records.clone();
-        let written = std::fs::create_dir_all(directory)
-            .and_then(|()| BootstrapMetadata { quorum, records }.write(directory));
+        let formatted = BootstrapMetadata {
+            quorum,
+            records: self.records.clone(),
+            joins: self.joins && is_metadata,
+        };
+        let written = std::fs::create_dir_all(directory).and_then(|()| formatted.write(directory));
         written.with_context(|| directory.display().to_string())?;
         identity.store(directory)?; // written last, because it marks the directory as formatted
         Ok(kind)
@@ -184,16 +233,12 @@ fn initial_voters(
         None if arguments.no_initial_controllers || !cluster.has_controller || is_static => {
             return Ok(None);
         }
+        // Without an option there is nothing to decide for a formatted metadata directory.
+        None if MetaProperties::load(&settings.metadata_dir)?.is_some() => return Ok(None),
         None => {
-            let found = QuorumSources {
-                own,
-                listener,
-                configured: &cluster.controllers,
-                formatted: None,
-                is_standalone: true,
-                is_own_host: host::host_name::is_own,
-            };
-            return Ok(Some(initial_quorum(found)?).filter(|quorum| quorum.kraft_version > 0));
+            let history = History::Unformatted { auto_joins: false };
+            let quorum = first_quorum(settings, own, &BootstrapMetadata::default(), history)?;
+            return Ok(Some(quorum).filter(|quorum| quorum.kraft_version > 0));
         }
     };
     // The voters are not recorded if the node has no controller listener.
@@ -204,8 +249,23 @@ fn initial_voters(
     }))
 }
 
-/// The level of `metadata.version`, and the records of all levels and users.
-fn initial_records(
+fn voter_ids(quorum: Option<&Quorum>) -> Vec<i32> {
+    quorum.map_or_else(Vec::new, |quorum| quorum.voters.ids().collect())
+}
+
+/// A feature without a record has level 0.
+fn level_of(records: &[MetadataRecord], name: &str) -> i16 {
+    let level = records.iter().find_map(|record| {
+        let MetadataRecord::FeatureLevel(feature) = record else {
+            return None;
+        };
+        (feature.name == name).then_some(feature.feature_level)
+    });
+    level.unwrap_or(0)
+}
+
+/// The level of `metadata.version`, and the records of all levels.
+fn feature_records(
     arguments: &FormatArguments,
     has_dynamic_quorum: bool,
 ) -> anyhow::Result<(i16, Vec<MetadataRecord>)> {
@@ -214,17 +274,30 @@ fn initial_records(
         levels: &arguments.feature,
         has_dynamic_quorum,
     };
-    let mut records = initial_levels(&chosen).map_err(anyhow::Error::msg)?;
-    let level = match records.first() {
-        Some(MetadataRecord::FeatureLevel(version)) => version.feature_level,
-        _ => 0,
-    };
-    let has_users = !(arguments.add_scram.is_empty() && arguments.add_scram_from.is_empty());
-    if has_users && level < SCRAM_LEVEL {
+    let records = initial_levels(&chosen).map_err(anyhow::Error::msg)?;
+    let level = level_of(&records, METADATA_VERSION);
+    if has_users(arguments) && level < SCRAM_LEVEL {
         let name = name_of(SCRAM_LEVEL);
         bail!("SCRAM is only supported in metadata.version {name} or later.");
     }
-    let salt = || Bytes::from(sasl::scram::nonce()); // in the form of the decoy salts
+    Ok((level, records))
+}
+
+/// The records of the SCRAM users. They take the salts of the users in `stored`, in order, so that the same
+/// arguments result in equal records.
+fn user_records(
+    arguments: &FormatArguments,
+    stored: &[MetadataRecord],
+) -> anyhow::Result<Vec<MetadataRecord>> {
+    let mut stored_salts = stored.iter().filter_map(|record| {
+        let MetadataRecord::UserScramCredential(user) = record else {
+            return None;
+        };
+        Some(user.salt.clone())
+    });
+    let new_salt = || Bytes::from(sasl::scram::nonce()); // in the form of the decoy salts
+    let mut salt = || stored_salts.next().unwrap_or_else(new_salt);
+    let mut records = Vec::new();
     for user in &arguments.add_scram {
         let credential = scram::credential(user, salt());
         records.extend(credential.map_err(|text| anyhow!("--add-scram: {text}"))?);
@@ -235,5 +308,5 @@ fn initial_records(
             records.extend(credential.map_err(|text| anyhow!("--add-scram-from: {text}"))?);
         }
     }
-    Ok((level, records))
+    Ok(records)
 }

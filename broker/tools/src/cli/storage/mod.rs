@@ -18,13 +18,16 @@ use quorum::format::data_dirs;
 use quorum::format::meta_properties::MetaProperties;
 
 pub(super) use self::format::format;
-use super::arguments::{StartArguments, StorageCommand};
+use super::arguments::{FormatArguments, StartArguments, StorageCommand};
 use super::{FAILED, configure_like_service, fail, fail_invalid_config, print};
 
-/// Scripts written for Kafka run `format` at every startup, some before they write the
-/// configuration file.
-const NOT_NEEDED: &str = "nothing to format without this file: the first start prepares the data directory. An identity of the \
-                          cluster is given as CLUSTER_ID or --override cluster.id=ID.\n";
+/// The files that the images of Confluent and Apache Kafka generate from the environment. Startup scripts for those
+/// images format with them. Millrace's image reads the environment itself, so it has none of them.
+const IMAGE_CONFIG_FILES: [&str; 3] = [
+    "/etc/kafka/kafka.properties",
+    "/opt/kafka/config/server.properties",
+    "/opt/kafka/config/kraft/server.properties",
+];
 
 pub(super) fn run(command: &StorageCommand) -> ExitCode {
     let (config, work): (_, Work<'_>) = match command {
@@ -44,9 +47,10 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
             Ok(Report { text, is_ok })
         }),
     };
-    let is_missing = |file: &PathBuf| !file.exists();
-    if matches!(command, StorageCommand::Format(_)) && config.as_ref().is_some_and(is_missing) {
-        return print(NOT_NEEDED);
+    if let StorageCommand::Format(arguments) = command
+        && let Some(file) = config.as_deref().filter(|file| !file.exists())
+    {
+        return format_without_file(file, arguments);
     }
     let start = StartArguments {
         file: config.clone(),
@@ -63,6 +67,23 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
             ExitCode::from(FAILED)
         }
         Err(error) => fail(&with_causes(&error), FAILED),
+    }
+}
+
+/// Fails unless this is the call of a startup script for Kafka's images, which the first startup makes up for.
+fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
+    let is_of_image = IMAGE_CONFIG_FILES.map(Path::new).contains(&file);
+    let file = file.display();
+    if is_of_image && !format::has_bootstrap_options(arguments) {
+        print(&format!(
+            "Nothing was formatted, because {file} does not exist. The first startup formats the log directories, with the \
+             cluster id in CLUSTER_ID.\n"
+        ))
+    } else {
+        fail(
+            &format!("the configuration file {file} does not exist; nothing was formatted"),
+            FAILED,
+        )
     }
 }
 

@@ -1,0 +1,231 @@
+"""A node that belongs to a cluster creates no second one, and a format command formats or fails."""
+
+import shutil
+import socket
+from pathlib import Path
+
+import pytest
+
+from harness import BROKER, COMBINED, kcat, millrace, wait_until
+from harness.cluster import NO_INITIAL_CONTROLLERS
+from harness.node import CLUSTER_ID
+from tests.replication.clusters import (
+    BOOTSTRAP_SERVERS,
+    ONE_REPLICA,
+    VOTERS,
+    numbers,
+    start,
+    stop,
+    voter_ids,
+    wait_for_log,
+)
+
+SHARDS = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
+UNLISTED = "does not list all voters"
+RECORDS = numbers(10)
+
+
+def add_node(cluster, shards=1, server=None, roles=COMBINED):
+    """An unformatted node whose only bootstrap server is `server`, or itself."""
+    node = cluster.add(roles)
+    quorum = {VOTERS: None, BOOTSTRAP_SERVERS: (server or node).controller_address}
+    cluster.configure(shards=shards, settings=ONE_REPLICA | quorum)
+    return node
+
+
+def remove_controller_listener(node):
+    node.settings |= {BOOTSTRAP_SERVERS: None, VOTERS: None, "listeners": f"PLAINTEXT://{node.address}"}
+
+
+def assert_does_not_start(node, reason):
+    earlier = len(node.log_lines(reason)) if node.log.exists() else 0
+    node.expect_errors(reason)
+    node.expect_exit(1)
+    node.spawn()
+
+    def exits_or_serves():
+        return not node.alive() or node.http("/readyz")
+
+    wait_until(exits_or_serves, f"{node.name} exits", backoff=0.05, retry_on=(OSError,))
+    assert not node.alive(), f"{node.name} has created a cluster"
+    assert len(node.log_lines(reason)) > earlier
+
+
+def format_status(node, *options):
+    return millrace(
+        "storage", "format", "-t", CLUSTER_ID, "-c", node.write_settings(), *options, status=None
+    ).returncode
+
+
+def lose_disk(node):
+    node.kill()
+    shutil.rmtree(node.data)
+
+
+@SHARDS
+def test_the_nodes_of_a_grown_cluster_return_to_it_with_new_disks(cluster, shards):
+    first = add_node(cluster, shards)
+    start(first)
+    second, third = (add_node(cluster, shards, first) for _ in range(2))
+    for node in (second, third):
+        node.format(NO_INITIAL_CONTROLLERS)
+        start(node)
+        millrace("controller", "add", "--config", node.write_settings(), "-b", first.address)
+    cluster.admin.create_topic("orders", assignment=[[3]])
+    kcat.produce(third, "orders", RECORDS)
+    wait_for_log(first, f"{UNLISTED}.*{second.controller_address},{third.controller_address}")
+
+    lose_disk(second)
+    assert_does_not_start(second, "is not formatted")
+    assert not second.data.exists()
+    second.format(NO_INITIAL_CONTROLLERS)
+    start(second)
+    millrace("controller", "remove", second.id, "-b", first.address)
+    millrace("controller", "add", "--config", second.write_settings(), "-b", first.address)
+
+    lose_disk(first)
+    first.format(NO_INITIAL_CONTROLLERS)
+    assert_does_not_start(first, "formatted to join")
+    first.settings[BOOTSTRAP_SERVERS] = ",".join(node.controller_address for node in cluster.nodes)
+    warnings = first.log_lines(UNLISTED)
+    start(first)
+    assert voter_ids(first) == {1, 2, 3}
+    assert kcat.consume(first, "orders") == RECORDS
+    assert first.log_lines(UNLISTED) == warnings
+
+
+@SHARDS
+def test_a_node_that_was_formatted_to_join_does_not_start_without_its_settings(cluster, shards):
+    node = add_node(cluster, shards)
+    node.format(NO_INITIAL_CONTROLLERS)
+    remove_controller_listener(node)
+    assert_does_not_start(node, "formatted to join")
+
+
+@SHARDS
+def test_a_directory_that_kafka_formatted_to_join_creates_no_cluster(cluster, shards):
+    """Kafka's tool and earlier releases write no marker."""
+    node = add_node(cluster, shards)
+    node.format(NO_INITIAL_CONTROLLERS)
+    (node.data / "formatted-to-join").unlink(missing_ok=True)
+    assert_does_not_start(node, "formatted to join")
+
+
+@SHARDS
+def test_automatic_joining_without_a_cluster_id_creates_no_cluster(cluster, shards):
+    other = cluster.add()
+    node = add_node(cluster, shards, other)
+    node.settings |= {"cluster.id": None, "controller.quorum.auto.join.enable": True}
+    assert_does_not_start(node, "is not formatted")
+
+
+@pytest.mark.isolated
+@SHARDS
+def test_the_address_of_kafkas_sample_is_another_node_if_it_is_in_use(cluster, shards):
+    node = add_node(cluster, shards)
+    node.settings[BOOTSTRAP_SERVERS] = "localhost:9093"
+    with socket.create_server(("127.0.0.1", 9093)):
+        assert_does_not_start(node, "is not formatted")
+    start(node)
+    stop(node)
+    with socket.create_server(("127.0.0.1", 9093)):
+        start(node)
+
+
+@SHARDS
+def test_a_standalone_node_is_not_pointed_at_another_cluster(cluster, shards):
+    node = add_node(cluster, shards)
+    clustered = dict(node.settings)
+    remove_controller_listener(node)
+    start(node)
+    stop(node)
+    node.settings = clustered | {BOOTSTRAP_SERVERS: f"{node.host}:{cluster.reserve_port()}"}
+    assert_does_not_start(node, "metadata of a standalone node")
+    node.settings = clustered
+    start(node)
+
+
+@SHARDS
+def test_a_static_voter_does_not_continue_alone_without_its_settings(cluster, shards):
+    node, other = cluster.start(2, shards=shards)
+    other.kill()
+    node.kill()
+    node.settings[VOTERS] = None
+    assert_does_not_start(node, "metadata of a static quorum")
+
+
+@SHARDS
+def test_a_node_whose_first_directory_is_empty_creates_no_cluster(cluster, shards):
+    node = add_node(cluster, shards)
+    second_directory = node.data.with_name("second")
+    node.settings["log.dirs"] = f"{node.data},{second_directory}"
+    start(node)
+    lose_disk(node)
+    assert_does_not_start(node, "second belongs to a cluster")
+    assert format_status(node) == 1
+    shutil.rmtree(second_directory)
+    start(node)
+
+
+@SHARDS
+def test_a_broker_that_gets_the_controller_role_creates_no_cluster(cluster, shards):
+    first = add_node(cluster, shards)
+    node = add_node(cluster, shards, first, BROKER)
+    start(first, node)
+    stop(node)
+    node.settings["process.roles"] = COMBINED
+    node.settings["listeners"] += f",CONTROLLER://{node.controller_address}"
+    node.settings[BOOTSTRAP_SERVERS] = node.controller_address
+    assert_does_not_start(node, "belongs to a cluster")
+
+
+def test_an_interrupted_format_leaves_no_voters_for_the_next(cluster):
+    node = add_node(cluster)
+    node.format("--standalone")
+    (node.data / "meta.properties").unlink()
+    node.format(NO_INITIAL_CONTROLLERS)
+    assert not list(node.data.glob("__cluster_metadata-0/*.checkpoint"))
+
+
+def test_the_voters_are_written_to_a_metadata_directory_that_has_two_paths(cluster):
+    node = add_node(cluster)
+    node.data.mkdir()
+    node.settings["metadata.log.dir"] = link = node.data.with_name("link")
+    link.symlink_to(node.data)
+    node.format("--standalone")
+    assert list(node.data.glob("__cluster_metadata-0/*.checkpoint"))
+
+
+def test_a_missing_file_fails_unless_the_call_is_that_of_kafkas_images(directory):
+    def run(file, *options, status):
+        assert not Path(file).exists()
+        result = millrace("storage", "format", "-g", "-t", CLUSTER_ID, "-c", file, *options, status=status)
+        assert str(file) in result.stdout + result.stderr
+
+    run(directory / "server.propertis", status=1)
+    run("/etc/kafka/kafka.properties", status=0)
+    for options in (["--standalone"], [NO_INITIAL_CONTROLLERS], ["-S", "SCRAM-SHA-256=[name=a,password=b]"]):
+        run("/etc/kafka/kafka.properties", *options, status=1)
+
+
+def test_a_formatted_directory_is_accepted_only_if_it_has_what_the_options_specify(cluster):
+    def user(name, password):
+        return ["--add-scram", f"SCRAM-SHA-256=[name={name},password={password}]"]
+
+    node, joining = add_node(cluster), add_node(cluster)
+    options = ["--standalone", "--release-version", "4.1", *user("alice", "one"), *user("bob", "two")]
+    node.format(*options)
+    start(node)
+    stop(node)
+    for repeated in (options, [], ["--standalone"]):
+        assert format_status(node, *repeated) == 0
+    for other in (
+        user("alice", "changed"),
+        user("carol", "one"),
+        ["--release-version", "4.2"],
+        ["--feature", "group.version=0"],
+        [NO_INITIAL_CONTROLLERS],
+    ):
+        assert (format_status(node, *other), format_status(node, *other, "--ignore-formatted")) == (1, 0), other
+    joining.format(NO_INITIAL_CONTROLLERS)
+    assert format_status(joining, "--standalone") == 1
