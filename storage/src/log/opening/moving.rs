@@ -218,15 +218,7 @@ impl Move {
         let mut copied: BTreeSet<PathBuf> =
             BTreeSet::from([self.future.join(directory::METADATA_FILE)]);
         let unpaced = async |_| Ok(());
-        let bases = Vec::from_iter(
-            self.log
-                .state
-                .borrow()
-                .segments
-                .iter()
-                .map(|segment| segment.base_offset),
-        );
-        for base in bases {
+        for base in self.segment_bases() {
             let files = directory::segment_files(&self.future, base);
             if !self.copied.contains(&base) || !ring.exists(&files[0]) {
                 self.copy_segment(base, &unpaced).await?;
@@ -252,6 +244,11 @@ impl Move {
             return Err(MoveError::CorruptCopy(metadata));
         }
         Ok(ring.sync_dir(&self.future).await?)
+    }
+
+    fn segment_bases(&self) -> Vec<i64> {
+        let state = self.log.state.borrow();
+        Vec::from_iter(state.segments.iter().map(|segment| segment.base_offset))
     }
 
     /// Copies a segment and those of its indexes that it has. Its batches must all be in its file.

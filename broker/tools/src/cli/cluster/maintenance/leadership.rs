@@ -58,7 +58,7 @@ impl Leadership {
         } else if in_sync().all(is_in_maintenance) {
             Some("the other in-sync replicas are in maintenance")
         } else if in_sync().all(|id| is_in_maintenance(id) || !partition.can_take_over(*id)) {
-            Some("the replicas that could take over are on full or failed disks")
+            Some("the replicas that could take over are on full or failed disks, or corrupt")
         } else {
             None
         }
