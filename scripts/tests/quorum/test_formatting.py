@@ -3,14 +3,16 @@
 `--broker kafka` checks the table of Apache Kafka."""
 
 import time
+import uuid
 
 import pytest
 
-from harness import Connection, fetch_request, millrace, network, wait_until
+from harness import Connection, millrace, network, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
 from harness.node import CLUSTER_ID
 from tests.replication.clusters import BOOTSTRAP_SERVERS, VOTERS
 
+METADATA_TOPIC_ID = uuid.UUID(int=1)
 OTHER_MACHINE = 2
 OTHER_HOST = f"{network.address_of(OTHER_MACHINE)}:{{port}}"
 OWN = "127.0.0.1:{port}"
@@ -66,10 +68,10 @@ REPEAT_SECONDS = 0.05
 
 def is_leader(node):
     """A controller responds to a fetch of the metadata log even before it has joined a cluster."""
-    request = fetch_request("__cluster_metadata", {0: 0}, max_wait_ms=0)
-    request["topics"][0]["partitions"][0]["current_leader_epoch"] = 0
+    partition = {"partition": 0, "current_leader_epoch": 0}
+    request = {"topics": [{"topic_id": METADATA_TOPIC_ID, "partitions": [partition]}]}
     with Connection(node.controller_port) as connection:
-        [topic] = connection.call("Fetch", 12, request)["responses"]
+        [topic] = connection.call("Fetch", 13, request)["responses"]
     return topic["partitions"][0]["current_leader"]["leader_id"] == node.id
 
 
