@@ -54,8 +54,8 @@ pub(crate) struct Quotas {
     is_timed: Cell<bool>,
     muted_until: Cell<Option<Duration>>,
     was_muted: Cell<bool>,
-    /// The latest fetch got an empty response because its client was over the quota.
-    pub(crate) was_fetch_refused: Cell<bool>,
+    /// Since when its fetches have had empty responses because its client was over the quota.
+    pub(crate) fetch_refused_since: Cell<Option<Duration>>,
 }
 
 impl Quotas {

@@ -3,5 +3,6 @@
 mod buckets;
 pub mod limits;
 pub mod rate;
+mod turns;
 
 pub use crate::quota::buckets::{Buckets, SharedBuckets};

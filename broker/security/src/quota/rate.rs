@@ -4,10 +4,12 @@
 //! An initial burst is throttled for as long as in Kafka. After it a client proceeds evenly, whereas Kafka's
 //! windows make it stop and go.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+use super::turns::Turns;
 
 /// Both numbers are the bits of an `f64`.
 #[derive(Debug)]
@@ -16,6 +18,7 @@ pub struct Bucket {
     paid_until: AtomicU64,
     /// The limit that was last applied to the bucket.
     limit: AtomicU64,
+    turns: Mutex<Turns>,
 }
 
 impl Default for Bucket {
@@ -23,6 +26,7 @@ impl Default for Bucket {
         Self {
             paid_until: f64::MIN.to_bits().into(),
             limit: 0.into(),
+            turns: Mutex::default(),
         }
     }
 }
@@ -80,6 +84,13 @@ impl Rate {
     pub fn debt(&self, now: Duration) -> Duration {
         let seconds = self.bucket.paid_until() - now.as_secs_f64();
         Duration::from_secs_f64(seconds.clamp(0.0, f64::from(i32::MAX / 1000)))
+    }
+
+    /// Whether a connection that has been refused since `since` is served although there is a debt.
+    pub fn take_turn(&self, since: Duration, now: Duration) -> bool {
+        let turns = self.bucket.turns.lock();
+        let mut turns = turns.unwrap_or_else(PoisonError::into_inner);
+        turns.take(since, self.debt(now), now)
     }
 
     /// Forgives the debt beyond one burst. For clients that are throttled for less than their debt.

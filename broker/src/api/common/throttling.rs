@@ -18,8 +18,7 @@ use crate::replication::peers::is_peer_client_id;
 
 /// One a minute: a client at its quota is throttled all the time.
 static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
-/// A fetch that is served although its client is over the quota gets this fraction of a window's bytes. The throttle
-/// that follows grows with the number of such connections.
+/// A fetch that is served although its client is over the quota gets this fraction of a window's bytes.
 const OVER_QUOTA_DIVISOR: usize = 8;
 
 impl Call {
@@ -67,8 +66,8 @@ impl Call {
     }
 
     /// The maximum size of a fetch response: one quota window's worth. `None` while the client is over its quota,
-    /// as it can be on a new connection that has not been throttled yet. After that throttle the connection gets a small
-    /// response in any case, because another connection may always be the first to use the quota that they share.
+    /// as it can be on a new connection that has not been throttled yet. Connections that were refused take turns at a small
+    /// response, because another connection may always be the first to use the quota that they share.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -80,15 +79,16 @@ impl Call {
         };
         let quotas = &self.connection.quotas;
         let window_bytes = (rate.limit * rates.window.as_secs_f64()) as usize;
-        let has_waited = quotas.was_fetch_refused.take() && quotas.muted_for().is_none();
-        let debt = rate.debt(clock::monotonic());
+        let now = clock::monotonic();
+        let refused_since = quotas.fetch_refused_since.take().unwrap_or(now);
+        let debt = rate.debt(now);
         if debt.is_zero() {
             return Some(window_bytes);
         }
-        if has_waited {
+        if quotas.muted_for().is_none() && rate.take_turn(refused_since, now) {
             return Some(window_bytes.div_ceil(OVER_QUOTA_DIVISOR));
         }
-        quotas.was_fetch_refused.set(true);
+        quotas.fetch_refused_since.set(Some(refused_since));
         self.mute(debt);
         None
     }
