@@ -53,11 +53,23 @@ struct Key {
     is_read_committed: bool,
 }
 
+impl Key {
+    fn new(id: PartitionId, offset: i64, isolation: Isolation) -> Self {
+        Self {
+            id,
+            offset,
+            is_read_committed: isolation == Isolation::ReadCommitted,
+        }
+    }
+}
+
 /// A read in flight. The fetches that want the same offset share it.
 #[derive(Default)]
 struct SharedRead {
     result: OnceCell<Result<RemoteBatches, ErrorCode>>,
     completed: Event,
+    /// A fetch has waited for it until its deadline.
+    is_overdue: Cell<bool>,
 }
 
 /// The remote reads of one shard.
@@ -87,6 +99,12 @@ impl RemoteFetches {
 
     fn find(&self, key: Key) -> Option<Rc<SharedRead>> {
         self.in_flight.borrow().get(&key).cloned()
+    }
+
+    /// Whether the read at this offset is in flight, and has already missed the deadline of a fetch.
+    pub(crate) fn is_overdue(&self, id: PartitionId, offset: i64, isolation: Isolation) -> bool {
+        let read = self.find(Key::new(id, offset, isolation));
+        read.is_some_and(|read| read.is_overdue.get())
     }
 
     fn note_missed(&self, key: Key) {
@@ -121,11 +139,7 @@ pub(crate) async fn read(
     mut deadline: Duration,
 ) -> Option<Result<RemoteBatches, ErrorCode>> {
     let fetches = &shard.tiering.fetches;
-    let key = Key {
-        id: log.id().partition_id(),
-        offset: wanted.offset,
-        is_read_committed: wanted.isolation == Isolation::ReadCommitted,
-    };
+    let key = Key::new(log.id().partition_id(), wanted.offset, wanted.isolation);
     let now = clock::monotonic();
     if now >= deadline {
         return None;
@@ -142,7 +156,10 @@ pub(crate) async fn read(
         started.unwrap_or_else(|| start(shard, log, key, wanted, slot))
     };
     let completed = shared.completed.until(|| shared.result.get().is_some());
-    tasks::until(deadline, completed).await.ok()?;
+    if tasks::until(deadline, completed).await.is_err() {
+        shared.is_overdue.set(true);
+        return None;
+    }
     let result = shared.result.get()?.clone();
     if result.is_err() {
         tasks::sleep_until(deadline.min(clock::monotonic() + FAILURE_DELAY)).await;

@@ -169,6 +169,19 @@ def test_reads_that_hang_delay_no_cached_or_local_records(cluster, bucket, shard
             assert with_records(other.fetch("cached", {0: 0}, max_wait_ms=5000)) == {0}
 
 
+def test_a_fetch_with_local_records_does_not_wait_for_the_same_read_again(cluster, bucket, shards):
+    node = start(cluster, bucket, shards, {WAIT: 100})
+    remote_topic(cluster, [1])
+    Topic(cluster, "live", {}).append(sized(KIB))
+    with node.connect() as connection:
+        with bucket.objects.hanging():
+            assert not with_records(fetch_beside_live(connection, {0: 0}))
+            # A fetch that waits would now outlast the connection's timeout.
+            alter_brokers(cluster, {WAIT: 2 * LONG_WAIT_MS})
+            assert not with_records(fetch_beside_live(connection, {0: 0}))
+        wait_until(lambda: with_records(fetch_beside_live(connection, {0: 0})), "the remote records arrive")
+
+
 def test_a_share_fetch_returns_local_records_while_the_store_hangs(cluster, bucket, shards):
     node = start(cluster, bucket, shards, {"share.coordinator.state.topic.num.partitions": 1})
     queue = Queue(cluster, "t", partitions=2)

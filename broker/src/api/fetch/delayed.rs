@@ -153,7 +153,11 @@ impl DelayedFetch<'_> {
         let remote = self.found.iter().filter(|result| result.is_remote());
         let wanted: usize = remote.map(remote_bytes_max).sum();
         let allowance = Allowance::reserve(shard, wanted.min(self.limits.bytes_max));
+        let has_records = |result: &ReadResult| {
+            result.bytes() > 0 || matches!(result.records, Ok(Records::OnDisk(_)))
+        };
         let mut limits = RemoteLimits {
+            has_records: self.found.iter().any(has_records),
             bytes_max: allowance.bytes,
             deadline: fetches::deadline(shard),
         };
@@ -168,6 +172,7 @@ impl DelayedFetch<'_> {
                 break;
             }
             limits.bytes_max = limits.bytes_max.saturating_sub(added);
+            limits.has_records = true;
         }
         self.read_from_disk().await;
     }

@@ -1,7 +1,7 @@
 //! Reads the partitions of a consumer's fetch whose records are only in the remote tier. Shell.
 //!
 //! As in Kafka, the response waits for these reads for up to `remote.fetch.max.wait.ms`, whatever the other partitions
-//! have and whatever the request's own wait is.
+//! have and whatever the request's own wait is. But a response that has records does not wait for the same read twice.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -46,6 +46,8 @@ pub(super) struct RemoteLimits {
     /// The most that one partition reads, unless its first batch is larger.
     pub(super) bytes_max: usize,
     pub(super) deadline: Duration,
+    /// Whether other partitions of the fetch have records.
+    pub(super) has_records: bool,
 }
 
 /// Reads the partitions of one shard. Runs on that shard, and claims their watches before it returns the future.
@@ -58,8 +60,21 @@ pub(super) fn read_here(
     for read in &reads {
         watches.begin_read(*read);
     }
-    let concurrency = shard.tiering.fetches.reads_per_fetch;
-    tasks::for_each(reads, concurrency, move |read| {
+    let isolation = watches.params.isolation;
+    let is_passed_over = move |shard: &Shard, read: &PartitionRead| {
+        let fetches = &shard.tiering.fetches;
+        limits.has_records
+            && fetches.is_overdue(read.partition, read.params.fetch_offset, isolation)
+    };
+    // Those reads still count as this fetch's, or it would take all slots of a store that hangs.
+    let passed_over = reads.iter().filter(|read| is_passed_over(&shard, read));
+    let reads_max = shard.tiering.fetches.reads_per_fetch;
+    let concurrency = reads_max.saturating_sub(passed_over.count());
+    tasks::for_each(reads, concurrency.max(1), move |read| {
+        let mut limits = limits;
+        if concurrency == 0 || is_passed_over(&shard, &read) {
+            limits.deadline = Duration::ZERO;
+        }
         read_one(Rc::clone(&shard), Rc::clone(&watches), read, limits)
     })
 }
