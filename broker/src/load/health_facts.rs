@@ -1,5 +1,6 @@
 //! The part of a broker's status that the health check reads. Shell.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use admin::broker_status::HealthFacts;
@@ -12,6 +13,7 @@ use crate::shard::Shard;
 pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
     let unavailable_partitions = unavailable::of_broker(shard).await;
     let reached_limits = reached_limits::of_broker(shard).await;
+    let corrupt_replicas = corrupt_replicas(shard).await;
     let failed = shard.disks.all.iter().filter(|disk| disk.dir.has_failed());
     let disks = shard.disks.all.iter();
     let full = disks.filter(|disk| !disk.dir.is_offline() && disk.is_full());
@@ -19,9 +21,28 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
         full_directories: Vec::from_iter(full.map(|disk| disk.dir.path.display().to_string())),
         failed_directories: Vec::from_iter(failed.map(|disk| disk.dir.path.display().to_string())),
         unavailable_partitions,
+        corrupt_replicas,
         reached_limits,
         disk_reserve_bytes: shard.settings.limits.disk_reserve_bytes,
         is_memory_exhausted: pressure() == Pressure::Critical,
         default_replication_factors: default_replication_factors(&shard.settings),
     }
+}
+
+async fn corrupt_replicas(shard: &Shard) -> BTreeMap<String, BTreeSet<i32>> {
+    let image = shard.image();
+    let mut pieces = shard.long_work.pieces();
+    let mut found: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+    for topic in image.topics.iter() {
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            pieces.spend(1).await;
+            if controller::is_corrupt(&image, partition, shard.settings.node_id) {
+                found
+                    .entry(topic.name.to_string())
+                    .or_default()
+                    .insert(index);
+            }
+        }
+    }
+    found
 }

@@ -1,17 +1,18 @@
-"""No election returns leadership to a corrupt replica that has handed it over and has no room for a copy."""
+"""No election returns leadership to a corrupt replica that has handed it over and has no free space for a copy."""
 
 import pytest
 
 import error_lines
 from harness import BROKER, CONTROLLER, MIB, Cluster, KafkaNode, Node, millrace, wait_until
 from tests.migration.mixed_cluster import MixedCluster
-from tests.outages.small_disks import RESERVE, SETTINGS, Writer, assert_settles, leave_free, small_disk
+from tests.operations.health_cluster import run_status
+from tests.outages.small_disks import RESERVE, SETTINGS, Writer, assert_settles, leave_free, problems, small_disk
 
 pytestmark = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
 
 LOG_BYTES = 32 * MIB
 # Enough for appends, and too little for a second copy of the log.
-ROOM_BYTES = 20 * MIB
+FREE_BYTES = 20 * MIB
 STILL_LEADS = 3
 
 
@@ -24,7 +25,7 @@ def start(cluster: Cluster, shards: int) -> tuple[Node, Node]:
     cluster.fill("t", LOG_BYTES)
     corrupt.stop()
     (corrupt.data / "t-0" / "corrupt-replica").touch()
-    leave_free(corrupt, RESERVE + ROOM_BYTES)
+    leave_free(corrupt, RESERVE + FREE_BYTES)
     corrupt.start()
     return corrupt, intact
 
@@ -61,6 +62,19 @@ def test_neither_preferred_elections_nor_maintenance_choose_it(cluster, shards):
     corrupt.data.with_name("filler").unlink()
     wait_until(lambda: corrupt.log_lines("set replica directory aside"), "the copy begins")
     cluster.admin.wait_for_isr("t", {corrupt.id, intact.id}, corrupt.id)
+
+
+def test_the_status_reports_the_corruption_and_no_outage(cluster, shards):
+    cluster.add(CONTROLLER)
+    corrupt, intact = start(cluster, shards)
+    cluster.admin.wait_for_isr("t", {corrupt.id, intact.id}, intact.id)
+    wait_until(lambda: cluster.admin.partitions("t")[0]["offline_replicas"], "the corruption is recorded")
+    cluster.admin.wait_for_isr("t", {corrupt.id, intact.id}, intact.id)
+    assert "would go offline" in run_status(intact.address, "--can-stop", intact.id).stdout
+    cluster.admin.alter_topic("t", {"min.insync.replicas": 2})
+    Writer(cluster, "t", record_bytes=100).wait_for_write()
+    assert not problems(intact)
+    assert "1 partition of t" in problems(intact, "warning")["corrupt_replicas"]
 
 
 @pytest.mark.long

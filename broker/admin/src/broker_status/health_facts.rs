@@ -12,6 +12,9 @@ pub struct HealthFacts {
     /// The log directories that are offline, or in which writes fail or hang.
     pub failed_directories: Vec<String>,
     pub unavailable_partitions: Vec<UnavailablePartitions>,
+    /// The partitions, by topic, whose replica on this broker is corrupt and waits to be copied. Such a replica accepts
+    /// writes, although `Metadata` lists it as offline.
+    pub corrupt_replicas: BTreeMap<String, BTreeSet<i32>>,
     /// `millrace.disk.reserve.bytes`.
     pub disk_reserve_bytes: u64,
     /// Whether new partitions, groups and transactional ids are refused.

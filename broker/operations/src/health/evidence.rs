@@ -23,7 +23,7 @@ pub struct Evidence {
     /// What each reassignment has yet to copy, where that is known.
     pub bytes_left: BTreeMap<TopicPartition, u64>,
     pub throttles: Vec<Throttle>,
-    /// Of the brokers that have reported them. Only a report needs these, and no safety check.
+    /// Of the brokers that have reported them. A safety check has only those with an offline replica in an ISR.
     pub details: BTreeMap<i32, BrokerDetails>,
     /// The brokers in maintenance, if they are known.
     pub in_maintenance: Option<Vec<i32>>,
@@ -81,8 +81,10 @@ pub struct Topic {
     pub min_isr: Option<usize>,
     /// Whether the reason is that the principal may not describe them.
     pub are_configs_denied: bool,
-    /// For each partition, the replicas that cannot take over its writes. One on a full disk may still be in the ISR.
+    /// For each partition, the replicas that `Metadata` lists as offline. One that is corrupt or on a full disk may still be in the ISR.
     pub offline_replicas: Vec<Vec<i32>>,
+    /// The partition index and broker of each offline replica that accepts writes, but has corrupt records.
+    pub corrupt_replicas: BTreeSet<(i32, i32)>,
 }
 
 impl Topic {
@@ -91,6 +93,15 @@ impl Topic {
             .ok()
             .and_then(|index| self.offline_replicas.get(index));
         found.map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn is_corrupt(&self, index: i32, broker: i32) -> bool {
+        self.corrupt_replicas.contains(&(index, broker))
+    }
+
+    /// A follower on a full disk does not, and is in the ISR only until the next write.
+    pub(super) fn accepts_writes(&self, index: i32, broker: i32) -> bool {
+        !self.offline_replicas_of(index).contains(&broker) || self.is_corrupt(index, broker)
     }
 
     /// Each partition with its index.

@@ -110,7 +110,36 @@ fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     describe_broker_throttles(cluster, &mut evidence);
     describe_topic_configs(cluster, source, &mut evidence)?;
     measure_moves(cluster, &mut evidence);
+    if purpose == Purpose::SafetyCheck {
+        evidence.details = details::describe(cluster, &brokers_with_offline_isr_members(&evidence));
+    }
+    mark_corrupt_replicas(&mut evidence);
     Ok(evidence)
+}
+
+/// Only these brokers can tell whether such a replica accepts writes.
+fn brokers_with_offline_isr_members(evidence: &Evidence) -> BTreeSet<i32> {
+    let mut brokers = BTreeSet::new();
+    for topic in &evidence.topics {
+        for (index, partition) in topic.partitions() {
+            let offline = topic.offline_replicas_of(index).iter().copied();
+            brokers.extend(offline.filter(|id| partition.isr.contains(id)));
+        }
+    }
+    &brokers & &serving_brokers(evidence)
+}
+
+fn mark_corrupt_replicas(evidence: &mut Evidence) {
+    for (broker, details) in &evidence.details {
+        let Some(status) = &details.status else {
+            continue;
+        };
+        for topic in &mut evidence.topics {
+            let indexes = status.health.corrupt_replicas.get(&*topic.image.name);
+            let replicas = indexes.into_iter().flatten().map(|index| (*index, *broker));
+            topic.corrupt_replicas.extend(replicas);
+        }
+    }
 }
 
 /// Whether an error of [`gather`] is a denial by the ACLs, which says nothing about the cluster's health.
@@ -324,6 +353,7 @@ fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> 
         min_isr: None,
         are_configs_denied: false,
         offline_replicas,
+        corrupt_replicas: BTreeSet::new(),
     }
 }
 

@@ -32,6 +32,7 @@ pub enum ProblemKind {
     WrongAddress,
     BrokerDown,
     DiskFailed,
+    CorruptReplicas,
     VoterDown,
     StaleMetadata,
     UnderReplicated,
@@ -77,6 +78,7 @@ impl ProblemKind {
             Self::WrongAddress => "wrong_address",
             Self::BrokerDown => "broker_down",
             Self::DiskFailed => "disk_failed",
+            Self::CorruptReplicas => "corrupt_replicas",
             Self::VoterDown => "voter_down",
             Self::StaleMetadata => "stale_metadata",
             Self::UnderReplicated => "under_replicated",
@@ -101,6 +103,7 @@ impl ProblemKind {
             | Self::WrongAddress => Severity::Critical,
             Self::BrokerDown
             | Self::DiskFailed
+            | Self::CorruptReplicas
             | Self::VoterDown
             | Self::StaleMetadata
             | Self::UnderReplicated

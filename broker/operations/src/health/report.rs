@@ -155,9 +155,8 @@ impl TopicReport {
         let mut counts = Counts::default();
         let mut partitions = Vec::new();
         for (index, partition) in topic.partitions() {
-            // A follower on a full disk is in the ISR only until the next write.
-            let offline = topic.offline_replicas_of(index);
-            let is_up = |id| is_up(id) && (id == partition.leader || !offline.contains(&id));
+            let is_up =
+                |id| is_up(id) && (id == partition.leader || topic.accepts_writes(index, id));
             let condition = Condition::of(partition, topic.min_isr.unwrap_or(1), is_up);
             counts.add(Counts {
                 partitions: 1,

@@ -4,7 +4,7 @@ use admin::broker_status::{BrokerStatus, HealthFacts, Limit, LimitKind};
 use admin::text::size;
 use serde::Serialize;
 
-use super::problem::{Problem, ProblemKind};
+use super::problem::{Problem, ProblemKind, partitions_of};
 
 /// A disk is nearly full if less than this part of it is free above the reserve,
 const HEADROOM_ONE_IN: u64 = 10;
@@ -91,6 +91,16 @@ impl BrokerDetails {
         for directory in &status.health.failed_directories {
             problems.push(ProblemKind::DiskFailed.with(format!(
                 "broker {broker} cannot write to {directory}. Repair or replace the disk, and restart the broker"
+            )));
+        }
+        let corrupt = status.health.corrupt_replicas.iter();
+        let corrupt: Vec<_> = corrupt
+            .map(|(topic, indexes)| (topic.as_str(), indexes.len()))
+            .collect();
+        if !corrupt.is_empty() {
+            problems.push(ProblemKind::CorruptReplicas.with(format!(
+                "broker {broker} has corrupt replicas that it cannot copy again yet: {}. Free space on its disks, or reassign them. Its log line `stalled` has the cause",
+                partitions_of(&corrupt)
             )));
         }
         if status.health.is_memory_exhausted {

@@ -166,13 +166,7 @@ fn has_left_every_isr(evidence: &Evidence, broker: i32) -> bool {
 
 fn broker_obstacles(evidence: &Evidence, node: i32) -> Vec<Obstacle> {
     partition_obstacles(evidence, |topic, index, partition| {
-        loss_without_broker(
-            partition,
-            topic.offline_replicas_of(index),
-            topic.min_isr.unwrap_or(1),
-            evidence,
-            node,
-        )
+        loss_without_broker(topic, index, partition, evidence, node)
     })
 }
 
@@ -224,9 +218,9 @@ struct Loss {
 }
 
 fn loss_without_broker(
+    topic: &Topic,
+    index: i32,
     partition: &PartitionImage,
-    offline: &[i32],
-    min_isr: usize,
     evidence: &Evidence,
     node: i32,
 ) -> Option<Loss> {
@@ -235,12 +229,21 @@ fn loss_without_broker(
     if partition.leader == NO_LEADER || !(partition.isr.contains(&node) || is_catching_up) {
         return None;
     }
-    // A replica on a full disk leaves the ISR at the next write, so it does not count.
     let remains = |id: &&i32| {
-        **id != node && !offline.contains(id) && evidence.state_of(**id) == BrokerState::Serving
+        **id != node
+            && topic.accepts_writes(index, **id)
+            && evidence.state_of(**id) == BrokerState::Serving
     };
     let remaining = partition.isr.iter().filter(remains).count();
-    let needed = effective_min_isr(partition, min_isr);
+    // Corrupt replicas accept writes, but consumers need a leader that can read all records.
+    let is_intact = |id: &i32| !topic.is_corrupt(index, *id);
+    if remaining > 0 && is_intact(&node) && !partition.isr.iter().filter(remains).any(is_intact) {
+        return Some(Loss {
+            condition: Condition::Offline,
+            is_unavoidable: false,
+        });
+    }
+    let needed = effective_min_isr(partition, topic.min_isr.unwrap_or(1));
     let other_replicas = partition.replicas.len().saturating_sub(1);
     (remaining < needed).then_some(Loss {
         condition: condition_with(remaining),

@@ -65,6 +65,7 @@ fn topic(name: &str, min_isr: usize, partitions: Vec<PartitionImage>) -> Topic {
         min_isr: Some(min_isr),
         are_configs_denied: false,
         offline_replicas: Vec::new(),
+        corrupt_replicas: BTreeSet::new(),
     }
 }
 
@@ -463,4 +464,15 @@ fn an_invalid_status_is_a_notice() {
     assert!(report.is_healthy);
     assert_eq!(problem_kinds(&evidence), [ProblemKind::UnknownStatus]);
     assert!(report.problems[0].message.ends_with("an invalid status"));
+}
+
+#[test]
+fn a_corrupt_follower_counts_toward_the_minimum_and_one_on_a_full_disk_does_not() {
+    let mut orders = topic("orders", 2, vec![partition(&[1, 2, 3], &[1, 2, 3])]);
+    orders.offline_replicas = vec![vec![3]];
+    assert_eq!(obstacles(&cluster(vec![orders.clone()]), 2), [false]);
+    orders.corrupt_replicas.insert((0, 3));
+    let evidence = cluster(vec![orders]);
+    assert!(obstacles(&evidence, 2).is_empty());
+    assert_eq!(Report::new(&evidence).counts.under_replicated, 0);
 }

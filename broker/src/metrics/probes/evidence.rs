@@ -47,6 +47,7 @@ pub(in crate::metrics) fn evidence_of(
         min_isr: Some(min_isr_of(image, settings, topic)),
         are_configs_denied: false,
         offline_replicas: offline_replicas(image, topic),
+        corrupt_replicas: corrupt_replicas(image, topic),
     });
     let mut evidence = Evidence {
         brokers: (image.brokers.iter())
@@ -59,6 +60,16 @@ pub(in crate::metrics) fn evidence_of(
     };
     evidence.mark_stale_brokers();
     evidence
+}
+
+fn corrupt_replicas(image: &ClusterImage, topic: &TopicImage) -> BTreeSet<(i32, i32)> {
+    let mut found = BTreeSet::new();
+    for (index, partition) in (0..).zip(&topic.partitions) {
+        let replicas = partition.replicas.iter().copied();
+        let corrupt = replicas.filter(|id| controller::is_corrupt(image, partition, *id));
+        found.extend(corrupt.map(|id| (index, id)));
+    }
+    found
 }
 
 fn offline_replicas(image: &ClusterImage, topic: &TopicImage) -> Vec<Vec<i32>> {
