@@ -47,7 +47,7 @@ MILLRACE = {
     "itself and another":         "exits fails leads waits waits",
     "static, itself":             "leads leads fails fails exits",
     "static, itself and another": "waits waits fails fails waits",
-    "static, and another server": "exits waits fails fails waits",
+    "static, and another server": "exits leads fails fails waits",
 }  # fmt: skip
 KAFKA = {
     "no quorum settings":         "exits fails fails fails fails",
@@ -58,7 +58,7 @@ KAFKA = {
     "another host":               "exits fails leads waits waits",
     "itself and another":         "exits fails leads waits waits",
     "static, itself":             "exits leads fails fails leads",
-    "static, itself and another": "exits waits fails fails waits",
+    "static, itself and another": "exits leads fails fails waits",
     "static, and another server": "exits leads fails fails leads",
 }  # fmt: skip
 # A sole voter elects itself before it responds to a request. The repeats only make a mistake in that more visible.

@@ -62,15 +62,45 @@ def lose_disk(node):
     shutil.rmtree(node.data)
 
 
+def join(node, member):
+    node.format(NO_INITIAL_CONTROLLERS)
+    start(node)
+    millrace("controller", "add", "--config", node.write_settings(), "-b", member.address)
+
+
 @SHARDS
-def test_the_nodes_of_a_grown_cluster_return_to_it_with_new_disks(cluster, shards):
+def test_a_node_that_grows_as_in_the_manual_creates_no_second_cluster(cluster, shards):
+    first = add_node(cluster, shards)
+    clustered = dict(first.settings)
+    remove_controller_listener(first)
+    start(first)
+    cluster.admin.create_topic("orders", assignment=[[1]])
+    kcat.produce(first, "orders", RECORDS)
+    stop(first)
+    first.settings = clustered
+    start(first)
+    stop(first)
+
+    second, third = (add_node(cluster, shards, first) for _ in range(2))
+    for node in cluster.nodes:
+        node.settings[BOOTSTRAP_SERVERS] = ",".join(node.controller_address for node in cluster.nodes)
+    start(first)
+    for node in (second, third):
+        join(node, first)
+    assert voter_ids(first) == {1, 2, 3}
+    assert kcat.consume(third, "orders") == RECORDS
+    assert not first.log_lines(UNLISTED)
+    lose_disk(first)
+    assert_does_not_start(first, "is not formatted")
+
+
+@SHARDS
+def test_nodes_whose_files_lack_voters_return_to_their_cluster_with_new_disks(cluster, shards):
     first = add_node(cluster, shards)
     start(first)
     second, third = (add_node(cluster, shards, first) for _ in range(2))
     for node in (second, third):
-        node.format(NO_INITIAL_CONTROLLERS)
-        start(node)
-        millrace("controller", "add", "--config", node.write_settings(), "-b", first.address)
+        join(node, first)
     cluster.admin.create_topic("orders", assignment=[[3]])
     kcat.produce(third, "orders", RECORDS)
     wait_for_log(first, f"{UNLISTED}.*{second.controller_address},{third.controller_address}")
@@ -103,6 +133,44 @@ def test_a_node_that_was_formatted_to_join_does_not_start_without_its_settings(c
 
 
 @SHARDS
+def test_a_node_that_was_formatted_alone_starts_as_its_own_bootstrap_server(cluster, shards):
+    node = add_node(cluster, shards)
+    clustered = dict(node.settings)
+    remove_controller_listener(node)
+    without_listener = dict(node.settings)
+    static = clustered | {BOOTSTRAP_SERVERS: None, VOTERS: f"{node.id}@{node.controller_address}"}
+    for settings, options in ((without_listener, ["--standalone"]), (static, [])):
+        node.settings = settings
+        assert format_status(node, *options) == 0
+        node.settings = clustered
+        start(node)
+        assert voter_ids(node) == {node.id}
+        lose_disk(node)
+
+
+@SHARDS
+def test_a_formatted_sole_static_voter_restarts_whatever_its_bootstrap_server_is(cluster, shards):
+    node = add_node(cluster, shards)
+    node.settings[VOTERS] = f"{node.id}@{node.controller_address}"
+    node.settings[BOOTSTRAP_SERVERS] = f"{node.host}:{cluster.reserve_port()}"
+    # With this release the quorum stays static, so the log names no voters.
+    assert format_status(node, "--release-version", "3.8") == 0
+    for _ in range(2):
+        start(node)
+        stop(node)
+
+
+@pytest.mark.long
+def test_a_node_that_waits_to_join_keeps_naming_the_controller(cluster):
+    node = add_node(cluster)
+    node.settings[BOOTSTRAP_SERVERS] = absent = f"{node.host}:{cluster.reserve_port()}"
+    node.format(NO_INITIAL_CONTROLLERS)
+    node.spawn()
+    wait_until(lambda: len(node.log_lines(f"WARN.*has not joined its cluster yet.*{absent}")) > 1, "it warns twice")
+    node.kill()
+
+
+@SHARDS
 def test_a_directory_that_kafka_formatted_to_join_creates_no_cluster(cluster, shards):
     """Kafka's tool and earlier releases write no marker."""
     node = add_node(cluster, shards)
@@ -125,7 +193,7 @@ def test_the_address_of_kafkas_sample_is_another_node_if_it_is_in_use(cluster, s
     node = add_node(cluster, shards)
     node.settings[BOOTSTRAP_SERVERS] = "localhost:9093"
     with socket.create_server(("127.0.0.1", 9093)):
-        assert_does_not_start(node, "is not formatted")
+        assert_does_not_start(node, "another process listens at localhost:9093")
     start(node)
     stop(node)
     with socket.create_server(("127.0.0.1", 9093)):
@@ -196,16 +264,26 @@ def test_the_voters_are_written_to_a_metadata_directory_that_has_two_paths(clust
     assert list(node.data.glob("__cluster_metadata-0/*.checkpoint"))
 
 
-def test_a_missing_file_fails_unless_the_call_is_that_of_kafkas_images(directory):
-    def run(file, *options, status):
-        assert not Path(file).exists()
-        result = millrace("storage", "format", "-g", "-t", CLUSTER_ID, "-c", file, *options, status=status)
-        assert str(file) in result.stdout + result.stderr
+def format_from_environment(data, file, *options, status=0, **variables):
+    assert not Path(file).exists()
+    environment = {"KAFKA_LOG_DIRS": str(data), **variables}
+    result = millrace("storage", "format", "-c", file, *options, status=status, environment=environment)
+    assert str(file) in result.stdout + result.stderr
 
-    run(directory / "server.propertis", status=1)
-    run("/etc/kafka/kafka.properties", status=0)
-    for options in (["--standalone"], [NO_INITIAL_CONTROLLERS], ["-S", "SCRAM-SHA-256=[name=a,password=b]"]):
-        run("/etc/kafka/kafka.properties", *options, status=1)
+
+def test_a_missing_file_fails(directory):
+    format_from_environment(directory / "data", directory / "server.propertis", "-g", "-t", CLUSTER_ID, status=1)
+    assert not (directory / "data").exists()
+
+
+def test_the_files_of_kafkas_images_stand_for_the_environment(directory):
+    file = "/opt/kafka/config/server.properties"
+    random_id = millrace("storage", "random-uuid").stdout.strip()
+    for cluster_id in (CLUSTER_ID, random_id):
+        format_from_environment(directory / "given", file, "--standalone", f"--cluster-id={cluster_id}")
+    format_from_environment(directory / "configured", file, f"--cluster-id={random_id}", CLUSTER_ID=CLUSTER_ID)
+    for name in ("given", "configured"):
+        assert f"cluster.id={CLUSTER_ID}" in (directory / name / "meta.properties").read_text()
 
 
 def test_a_formatted_directory_is_accepted_only_if_it_has_what_the_options_specify(cluster):
@@ -228,4 +306,5 @@ def test_a_formatted_directory_is_accepted_only_if_it_has_what_the_options_speci
     ):
         assert (format_status(node, *other), format_status(node, *other, "--ignore-formatted")) == (1, 0), other
     joining.format(NO_INITIAL_CONTROLLERS)
+    assert format_status(joining, NO_INITIAL_CONTROLLERS) == 0
     assert format_status(joining, "--standalone") == 1

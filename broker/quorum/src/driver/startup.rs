@@ -23,7 +23,7 @@ use runtime::clock;
 use crate::driver::peers::Peers;
 use crate::driver::thread::ControlOptions;
 use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
-use crate::format::bootstrap::{BootstrapError, BootstrapMetadata};
+use crate::format::bootstrap::{BootstrapError, BootstrapMetadata, Intent};
 use crate::format::data_dirs;
 use crate::format::first_quorum::first_quorum;
 use crate::format::initial_quorum::{History, InitialQuorumError, QuorumSources, initial_quorum};
@@ -360,7 +360,7 @@ impl StoredQuorum<'_> {
             return History::DynamicQuorum { is_sole_voter };
         }
         let is_empty = self.snapshot.is_none() && self.log.batches.is_empty();
-        if is_empty || self.formatted.joins {
+        if is_empty || self.formatted.intent == Some(Intent::Join) {
             return History::without_log(self.formatted, !self.is_new, auto_joins);
         }
         let has_led_alone = match newest_first().find_map(batches::electorate) {

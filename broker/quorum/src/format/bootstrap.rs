@@ -1,5 +1,5 @@
 //! Reads and writes the files that `storage format` leaves for the first startup: the initial voters and the
-//! bootstrap records. They are the same files as those of Apache Kafka's tool, apart from `formatted-to-join`. Shell.
+//! bootstrap records. They are the same files as those of Apache Kafka's tool, apart from the file of an [`Intent`]. Shell.
 //!
 //! Up to Kafka 4.3 the records are in `bootstrap.checkpoint`. From 4.4 on they are in the first snapshot of the
 //! metadata log, with the voters. Both layouts are read; the older one is written, which every release reads.
@@ -21,8 +21,26 @@ use crate::log::metadata_log::{BOOTSTRAP_SNAPSHOT, DIRECTORY};
 
 /// The file with the bootstrap records.
 pub(crate) const BOOTSTRAP: &str = "bootstrap.checkpoint";
-/// An empty file that records `--no-initial-controllers`.
-const JOIN_MARKER: &str = "formatted-to-join";
+
+/// Why Millrace formatted a directory without voters. An empty file records it, since Kafka's files are the same for both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// `--no-initial-controllers`.
+    Join,
+    /// The node is the only static voter, or is standalone and has no controller listener.
+    Lead,
+}
+
+impl Intent {
+    const ALL: [Self; 2] = [Self::Join, Self::Lead];
+
+    fn file_name(self) -> &'static str {
+        match self {
+            Self::Join => "formatted-to-join",
+            Self::Lead => "formatted-to-lead",
+        }
+    }
+}
 
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
@@ -55,8 +73,7 @@ pub struct BootstrapMetadata {
     pub quorum: Option<Quorum>,
     /// The bootstrap records. If there are none, the defaults of this release apply.
     pub records: Vec<MetadataRecord>,
-    /// Whether Millrace formatted the directory with `--no-initial-controllers`.
-    pub joins: bool,
+    pub intent: Option<Intent>,
 }
 
 impl BootstrapMetadata {
@@ -78,10 +95,11 @@ impl BootstrapMetadata {
         }
         // `metadata.version` determines the versions of the records after it.
         records.sort_by_key(|record| !is_metadata_version(record));
+        let is_recorded = |intent: &Intent| directory.join(intent.file_name()).exists();
         Ok(Self {
             quorum: Some(quorum).filter(|quorum| !quorum.voters.is_empty()),
             records,
-            joins: directory.join(JOIN_MARKER).exists(),
+            intent: Intent::ALL.into_iter().find(is_recorded),
         })
     }
 
@@ -117,15 +135,16 @@ impl BootstrapMetadata {
         let Self {
             quorum,
             records,
-            joins,
+            intent,
         } = self;
         let log = directory.join(DIRECTORY);
         let first_snapshot = checkpoint::file_name(BOOTSTRAP_SNAPSHOT);
         markers::remove(&log, &first_snapshot)?;
-        if joins {
-            durable_file::replace(directory, JOIN_MARKER, b"")?;
-        } else {
-            markers::remove(directory, JOIN_MARKER)?;
+        for earlier in Intent::ALL {
+            markers::remove(directory, earlier.file_name())?;
+        }
+        if let Some(intent) = intent {
+            durable_file::replace(directory, intent.file_name(), b"")?;
         }
         let first = SnapshotContents {
             records,
@@ -194,11 +213,11 @@ mod tests {
         let formatted = BootstrapMetadata {
             quorum: Some(quorum),
             records: vec![level(METADATA_VERSION, 30), level("group.version", 1)],
-            joins: false,
+            intent: None,
         };
         let joining = BootstrapMetadata {
             quorum: None,
-            joins: true,
+            intent: Some(Intent::Join),
             ..formatted.clone()
         };
         // Nothing remains of the previous files.

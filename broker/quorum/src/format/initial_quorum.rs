@@ -1,7 +1,8 @@
 //! Determines the initial voters, which apply until the log names any: those that the directory was formatted
 //! with, the configured ones, this node alone, or none for a node that joins a cluster. Pure.
 //!
-//! A node becomes the only voter only if neither its directory nor its configuration points to another controller.
+//! A node becomes the only voter only if it was formatted as that, or if neither its directory nor its configuration
+//! points to another controller.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use metadata::image::METADATA_VERSION;
 use metadata::records::MetadataRecord;
 use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 
-use crate::format::bootstrap::BootstrapMetadata;
+use crate::format::bootstrap::{BootstrapMetadata, Intent};
 
 /// 3.9-IV0, the first level of a release that has `kraft.version` 1.
 const DYNAMIC_QUORUM_METADATA_VERSION: i16 = 21;
@@ -29,6 +30,8 @@ pub enum History {
     FormattedWithoutVoters,
     /// Millrace formatted the directory with `--no-initial-controllers`.
     FormattedToJoin,
+    /// Millrace formatted the directory for the only voter, but could not record that voter.
+    FormattedToLead,
     /// The log names no voters, and this node has led it alone.
     Standalone,
     /// The log names no voters, and belongs to a static quorum with other controllers.
@@ -46,8 +49,10 @@ impl History {
     ) -> Self {
         if !has_identity {
             Self::Unformatted { auto_joins }
-        } else if formatted.joins {
+        } else if formatted.intent == Some(Intent::Join) {
             Self::FormattedToJoin
+        } else if formatted.intent == Some(Intent::Lead) {
+            Self::FormattedToLead
         } else if formatted.records.is_empty() {
             Self::Identified
         } else {
@@ -62,6 +67,8 @@ pub(crate) enum Location {
     ThisNode,
     /// Nothing listens at this address of this machine, and it probably means this node.
     Unused,
+    /// Like [`Self::Unused`], but another process listens there, which may be a controller.
+    InUse,
     OtherNode,
 }
 
@@ -86,6 +93,12 @@ pub enum InitialQuorumError {
          one. A standalone node needs no formatting if its only bootstrap server is its advertised controller listener"
     )]
     NotFormatted,
+    #[error(
+        "another process listens at {0}, the address in controller.quorum.bootstrap.servers, so it counts as another node, and \
+         this directory is not formatted: for a standalone node, set controller.quorum.bootstrap.servers to its advertised \
+         controller listener. To join a cluster at that address, run millrace storage format --no-initial-controllers"
+    )]
+    AddressInUse(String),
     #[error(
         "this directory was formatted to join a cluster, and the configuration names no other controller: list the cluster's \
          controllers in controller.quorum.bootstrap.servers. To create a new cluster instead, empty the directory and run \
@@ -135,7 +148,8 @@ fn is_sole_voter(found: &QuorumSources<'_>) -> Result<bool, InitialQuorumError> 
     let has_listener = !found.own.endpoints.is_empty();
     let has_static_voter = found.static_voters().next().is_some();
     let server_count = found.bootstrap_servers().count();
-    let names_others = || server_count > 1 || found.locations().any(|at| at == Location::OtherNode);
+    let is_other = |at| matches!(at, Location::InUse | Location::OtherNode);
+    let names_others = || server_count > 1 || found.locations().any(is_other);
     let joins_or = |error| {
         let can_join = found.locations().any(|at| at != Location::ThisNode);
         if can_join { Ok(false) } else { Err(error) }
@@ -143,14 +157,19 @@ fn is_sole_voter(found: &QuorumSources<'_>) -> Result<bool, InitialQuorumError> 
     match found.history {
         History::DynamicQuorum { is_sole_voter } => Ok(is_sole_voter),
         History::Unformatted { auto_joins: true } if found.names_only_other_nodes() => Ok(false),
-        History::Unformatted { .. } if names_others() => Err(InitialQuorumError::NotFormatted),
-        History::Identified => Ok(!names_others()),
+        History::Unformatted { .. } if names_others() => Err(found.not_formatted()),
+        // As in Kafka, the static voter takes precedence over the bootstrap servers, like the voter of `--standalone`.
+        History::FormattedWithoutVoters | History::FormattedToLead | History::Standalone
+            if has_static_voter =>
+        {
+            Ok(true)
+        }
+        History::Identified | History::FormattedToLead => Ok(!names_others()),
         // Without a controller listener, a single bootstrap server is a leftover that has never had an effect.
         History::Standalone if (has_listener || server_count > 1) && names_others() => {
             Err(InitialQuorumError::HasOwnCluster)
         }
         History::Unformatted { .. } | History::Standalone => Ok(true),
-        History::FormattedWithoutVoters if has_static_voter => Ok(!names_others()),
         // The voters of a node without a controller listener are not recorded.
         History::FormattedWithoutVoters if !has_listener && server_count == 0 => Ok(true),
         History::FormattedWithoutVoters | History::FormattedToJoin => {
@@ -168,6 +187,16 @@ impl QuorumSources<'_> {
 
     fn locations(&self) -> impl Iterator<Item = Location> {
         self.bootstrap_servers().map(self.locate)
+    }
+
+    fn not_formatted(&self) -> InitialQuorumError {
+        let servers: Vec<_> = self.bootstrap_servers().collect();
+        match servers.as_slice() {
+            [server] if (self.locate)(server) == Location::InUse => {
+                InitialQuorumError::AddressInUse(format!("{}:{}", server.host, server.port))
+            }
+            _ => InitialQuorumError::NotFormatted,
+        }
     }
 
     /// Whether there are bootstrap servers and no static voters, and none of the servers is this node.
@@ -279,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_the_only_voter_only_if_nothing_points_to_another() {
+    fn a_node_is_the_only_voter_only_if_formatted_so_or_nothing_points_to_another() {
         let configurations = [
             "",
             "own",
@@ -303,7 +332,11 @@ mod tests {
             ),
             (
                 History::FormattedWithoutVoters,
-                "fails fails joins joins joins alone joins static",
+                "fails fails joins joins joins alone alone static",
+            ),
+            (
+                History::FormattedToLead,
+                "alone alone alone joins joins alone alone static",
             ),
             (
                 History::FormattedToJoin,
@@ -311,7 +344,7 @@ mod tests {
             ),
             (
                 History::Standalone,
-                "alone alone alone fails fails alone fails static",
+                "alone alone alone fails fails alone alone static",
             ),
             (
                 History::StaticQuorum,

@@ -38,10 +38,12 @@ pub(crate) fn locate(server: &ControllerAddress, listeners: &[Listener]) -> Loca
     };
     let is_sample = server.host == SAMPLE_HOST && server.port == SAMPLE_PORT;
     let may_be_this_node = is_sample || controller_listeners.any(is_alias);
-    if may_be_this_node && !addresses.into_iter().any(interfaces::has_listener) {
-        Location::Unused
-    } else {
+    if !may_be_this_node {
         Location::OtherNode
+    } else if addresses.into_iter().any(interfaces::has_listener) {
+        Location::InUse
+    } else {
+        Location::Unused
     }
 }
 
@@ -108,11 +110,11 @@ mod tests {
     }
 
     #[test]
-    fn an_alias_is_another_node_while_something_listens_there() {
+    fn an_alias_is_in_use_while_something_listens_there() {
         let other = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = other.local_addr().unwrap().port();
         let locate = || location("127.0.0.2", "localhost", port);
-        assert_eq!(locate(), Location::OtherNode);
+        assert_eq!(locate(), Location::InUse);
         drop(other);
         assert_eq!(locate(), Location::Unused);
     }

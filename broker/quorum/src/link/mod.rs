@@ -75,8 +75,8 @@ use crate::link::registration::{broker_registration, controller_registration};
 
 /// How often a waiting caller checks for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How often a controller-only node, which waits for its quorum without a limit, logs the reason.
-const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(30);
+/// How often a node that waits to join its cluster logs the reason.
+const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
@@ -348,18 +348,14 @@ async fn join(
         }
     };
     let epoch = if options.cluster.has_broker {
-        let registered = tasks::timeout(timeout, register(&state, &options, &mut running)).await;
+        let registration = async {
+            wait_until_caught_up(&state, "broker").await;
+            register(&state, &options, &mut running).await
+        };
+        let registered = tasks::timeout(timeout, registration).await;
         Some(registered.map_err(|_| timed_out(state.waiting_reason()))??)
     } else {
-        while tasks::timeout(WAITING_LOG_INTERVAL, state.caught_up())
-            .await
-            .is_err()
-        {
-            tracing::warn!(
-                "this controller has not joined its cluster yet: {}",
-                state.waiting_reason()
-            );
-        }
+        wait_until_caught_up(&state, "controller").await;
         requirements::check_levels(&state.image())?;
         if options.access.authorizer.is_none() {
             requirements::check_acls(&state.image())?;
@@ -374,6 +370,19 @@ async fn join(
         deleted_topics,
     };
     Ok((state, running, Joined { first, epoch }))
+}
+
+/// Warns periodically of what the node waits for.
+async fn wait_until_caught_up(state: &LinkState, role: &str) {
+    while tasks::timeout(WAITING_LOG_INTERVAL, state.caught_up())
+        .await
+        .is_err()
+    {
+        tracing::warn!(
+            "this {role} has not joined its cluster yet: {}",
+            state.waiting_reason()
+        );
+    }
 }
 
 /// Starts the tasks of a node that gets the metadata from its own controller.
@@ -454,7 +463,6 @@ async fn register(
     options: &LinkOptions,
     running: &mut Vec<tasks::Task<()>>,
 ) -> Result<i64, JoinError> {
-    state.caught_up().await;
     let node_id = options.node_id;
     requirements::check(&state.image(), node_id, &options.listener)?;
     if options.access.authorizer.is_none() {

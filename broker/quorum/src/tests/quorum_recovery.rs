@@ -45,7 +45,7 @@ fn the_last_of_three_voters_recovers_as_sole_voter() {
     let formatted = BootstrapMetadata {
         quorum,
         records,
-        joins: false,
+        intent: None,
     };
     formatted.write(directory.path()).unwrap();
     identity.store(directory.path()).unwrap();

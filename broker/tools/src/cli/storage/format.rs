@@ -17,7 +17,7 @@ use metadata::records::MetadataRecord;
 use metadata::uuid::random_id;
 use protocol::releases::name_of;
 use protocol::types::Uuid;
-use quorum::format::bootstrap::BootstrapMetadata;
+use quorum::format::bootstrap::{BootstrapMetadata, Intent};
 use quorum::format::data_dirs;
 use quorum::format::first_quorum::first_quorum;
 use quorum::format::initial_quorum::History;
@@ -90,14 +90,22 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
     Ok(text)
 }
 
-/// Whether the arguments determine the initial voters, features or users.
-pub(super) fn has_bootstrap_options(arguments: &FormatArguments) -> bool {
-    arguments.standalone
-        || arguments.no_initial_controllers
-        || arguments.initial_controllers.is_some()
-        || arguments.release_version.is_some()
-        || !arguments.feature.is_empty()
-        || has_users(arguments)
+/// Like [`format`], for a startup script of Kafka's images. It runs at every startup, often with a random cluster id. So
+/// formatted directories are ignored, and their cluster id or the configured one takes precedence.
+pub(super) fn format_in_image(
+    settings: &Settings,
+    arguments: &FormatArguments,
+) -> anyhow::Result<String> {
+    let mut has_cluster_id = settings.cluster_id.is_some();
+    for directory in directories(settings) {
+        has_cluster_id |= MetaProperties::load(&directory)?.is_some();
+    }
+    let arguments = FormatArguments {
+        cluster_id: arguments.cluster_id.clone().filter(|_| !has_cluster_id),
+        ignore_formatted: true,
+        ..arguments.clone()
+    };
+    format(settings, &arguments)
 }
 
 fn has_users(arguments: &FormatArguments) -> bool {
@@ -114,8 +122,7 @@ struct Bootstrap {
     version: &'static str,
     /// Whether this controller was given `--initial-controllers` or `--no-initial-controllers`.
     has_explicit_quorum: bool,
-    /// Whether this controller was given `--no-initial-controllers`.
-    joins: bool,
+    intent: Option<Intent>,
 }
 
 impl Bootstrap {
@@ -139,7 +146,7 @@ impl Bootstrap {
             records,
             version: name_of(level),
             has_explicit_quorum: has_explicit_quorum && settings.cluster.has_controller,
-            joins: arguments.no_initial_controllers && settings.cluster.has_controller,
+            intent: intent(settings, arguments).filter(|_| quorum.is_none()),
             quorum,
         })
     }
@@ -156,10 +163,13 @@ impl Bootstrap {
         let are_deleted = stored.quorum.is_none() && data_dirs::has_metadata_log(directory);
         let has_same_voters =
             are_deleted || voter_ids(stored.quorum.as_ref()) == voter_ids(self.quorum.as_ref());
-        let has_quorum = if self.has_explicit_quorum {
+        let was_formatted_to_join = stored.intent == Some(Intent::Join);
+        let has_quorum = if arguments.no_initial_controllers {
+            was_formatted_to_join
+        } else if self.has_explicit_quorum {
             has_same_voters && identity.directory_id == self.directory_id
         } else {
-            !arguments.standalone || (has_same_voters && !stored.joins)
+            !arguments.standalone || (has_same_voters && !was_formatted_to_join)
         };
         let release = arguments.release_version.as_ref().map(|_| METADATA_VERSION);
         let features = arguments.feature.iter().map(|(name, _)| name.as_str());
@@ -198,7 +208,7 @@ impl Bootstrap {
         let formatted = BootstrapMetadata {
             quorum,
             records: self.records.clone(),
-            joins: self.joins && is_metadata,
+            intent: self.intent.filter(|_| is_metadata),
         };
         let written = std::fs::create_dir_all(directory).and_then(|()| formatted.write(directory));
         written.with_context(|| directory.display().to_string())?;
@@ -247,6 +257,20 @@ fn initial_voters(
         kraft_version: 1,
         voters: Arc::new(voters),
     }))
+}
+
+/// What a directory without initial voters is for. It is `None` for a broker, and for one of several static voters.
+fn intent(settings: &Settings, arguments: &FormatArguments) -> Option<Intent> {
+    let cluster = &settings.cluster;
+    let addresses = cluster.controllers.iter();
+    let static_voters = addresses.filter(|address| address.id.is_some()).count();
+    if !cluster.has_controller {
+        None
+    } else if arguments.no_initial_controllers {
+        Some(Intent::Join)
+    } else {
+        (static_voters <= 1).then_some(Intent::Lead)
+    }
 }
 
 fn voter_ids(quorum: Option<&Quorum>) -> Vec<i32> {

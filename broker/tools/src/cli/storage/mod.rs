@@ -28,6 +28,8 @@ const IMAGE_CONFIG_FILES: [&str; 3] = [
     "/opt/kafka/config/server.properties",
     "/opt/kafka/config/kraft/server.properties",
 ];
+/// The default for `log.dir` in `deploy/image/run`.
+const IMAGE_DATA_DIR: &str = "/var/lib/kafka/data";
 
 pub(super) fn run(command: &StorageCommand) -> ExitCode {
     let (config, work): (_, Work<'_>) = match command {
@@ -42,9 +44,7 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         }
         StorageCommand::Info { config } => (config, &|settings| info(&directories(settings))),
         StorageCommand::Format(arguments) => (&arguments.config, &|settings| {
-            let text = format(settings, arguments)?;
-            let is_ok = true;
-            Ok(Report { text, is_ok })
+            format(settings, arguments).map(Report::success)
         }),
     };
     if let StorageCommand::Format(arguments) = command
@@ -56,6 +56,10 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         file: config.clone(),
         ..StartArguments::default()
     };
+    run_with(start, work)
+}
+
+fn run_with(start: StartArguments, work: Work<'_>) -> ExitCode {
     let settings = match configure_like_service(start) {
         Ok((settings, _)) => settings,
         Err(error) => return fail_invalid_config(&error),
@@ -70,21 +74,25 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
     }
 }
 
-/// Fails unless this is the call of a startup script for Kafka's images, which the first startup makes up for.
+/// Formats with the settings of the environment if the file is one of Kafka's images, and fails otherwise.
 fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
-    let is_of_image = IMAGE_CONFIG_FILES.map(Path::new).contains(&file);
-    let file = file.display();
-    if is_of_image && !format::has_bootstrap_options(arguments) {
-        print(&format!(
-            "Nothing was formatted, because {file} does not exist. The first startup formats the log directories, with the \
-             cluster id in CLUSTER_ID.\n"
-        ))
-    } else {
-        fail(
-            &format!("the configuration file {file} does not exist; nothing was formatted"),
-            FAILED,
-        )
+    if !IMAGE_CONFIG_FILES.map(Path::new).contains(&file) {
+        let file = file.display();
+        let text = format!("the configuration file {file} does not exist; nothing was formatted");
+        return fail(&text, FAILED);
     }
+    let mut start = StartArguments::default();
+    if Path::new(IMAGE_DATA_DIR).is_dir() {
+        let default = (String::from("log.dir"), IMAGE_DATA_DIR.to_owned());
+        start.defaults.push(default);
+    }
+    run_with(start, &|settings| {
+        let text = format::format_in_image(settings, arguments)?;
+        let file = file.display();
+        Ok(Report::success(format!(
+            "{file} does not exist, so the settings are those of the environment.\n{text}"
+        )))
+    })
 }
 
 type Work<'a> = &'a dyn Fn(&Settings) -> anyhow::Result<Report>;
@@ -93,6 +101,12 @@ type Work<'a> = &'a dyn Fn(&Settings) -> anyhow::Result<Report>;
 struct Report {
     text: String,
     is_ok: bool,
+}
+
+impl Report {
+    fn success(text: String) -> Self {
+        Self { text, is_ok: true }
+    }
 }
 
 fn directories(settings: &Settings) -> Vec<PathBuf> {
