@@ -179,7 +179,7 @@ impl Cluster<'_> {
             DiskFault::Failed => "disks failed",
             DiskFault::Full => "disks full",
             DiskFault::BelowReserve => "disks below their reserve",
-            DiskFault::AtReserve => "disks without room for a copy",
+            DiskFault::AtReserve => "disks without free space for a copy",
             DiskFault::Hung => "disks hung",
         });
         self.node(broker).machine.host.break_disk(directory, fault);

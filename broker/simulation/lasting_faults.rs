@@ -1,4 +1,4 @@
-//! Faults that only an operator ends: a corrupt replica without room for its copy, full disks, and brokers in maintenance.
+//! Faults that only an operator ends: a corrupt replica without free space for its copy, full disks, and brokers in maintenance.
 //! Each of them moves leadership, which has to come to rest while they last. A check after their end cannot show that.
 
 use super::clients::{Client, operator};

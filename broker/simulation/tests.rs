@@ -207,7 +207,7 @@ fn survives(faults: &[(u64, u64, Fault)]) {
     }
 }
 
-/// The corrupt replica has no room for a copy. As the former leader it is also the preferred one.
+/// The corrupt replica has no free space for a copy. As the former leader it is also the preferred one.
 #[test]
 fn leadership_comes_to_rest_beside_a_corrupt_replica() {
     let pool = pool();

@@ -1,4 +1,4 @@
-"""A move between log directories copies no corruption, and a damaged copy does not replace its source."""
+"""A move between log directories copies no corruption, and a corrupt copy does not replace its source."""
 
 import os
 from pathlib import Path
@@ -45,20 +45,20 @@ def assert_move_fails(node: Node, target: Path, cause: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("log_bytes", "damage"),
+    ("log_bytes", "corrupt"),
     [(LARGE_LOG, flip), (SMALL_LOG, flip), (LARGE_LOG, Path.unlink)],
     ids=["sealed", "active", "missing"],
 )
-def test_the_only_replica_stays_where_it_is_if_it_is_corrupt(cluster, shards, log_bytes, damage):
+def test_the_only_replica_stays_where_it_is_if_it_is_corrupt(cluster, shards, log_bytes, corrupt):
     cluster.expect_errors(*error_lines.CORRUPT_REPLICA)
     [node] = cluster.start(shards=shards, settings=SETTINGS)
     target = fill(cluster, node, [node.id], log_bytes)
-    damage(node.data / FIRST_SEGMENT)
+    corrupt(node.data / FIRST_SEGMENT)
     assert not request_move(node, "t", target)
-    assert_move_fails(node, target, f"{node.data / FIRST_SEGMENT} is damaged")
+    assert_move_fails(node, target, f"{node.data / FIRST_SEGMENT} is corrupt")
 
 
-def test_a_damaged_copy_does_not_replace_its_source(cluster, shards):
+def test_a_corrupt_copy_does_not_replace_its_source(cluster, shards):
     [node] = cluster.start(shards=shards, settings=SETTINGS)
     target = fill(cluster, node, [node.id], LARGE_LOG)
     original = (node.data / FIRST_SEGMENT).read_bytes()

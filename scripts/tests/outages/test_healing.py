@@ -278,7 +278,7 @@ def test_no_copy_starts_that_does_not_fit(cluster, shards):
     flip(segments(node)[0], 500)
     wait_until(lambda: node.log_lines(f"{REPLACED}|{SET_ASIDE}"), "one segment fits")
     restart_as_corrupt(node)
-    wait_until(lambda: node.log_lines(f"no disk has room|{SET_ASIDE}"), "the broker says why it waits")
+    wait_until(lambda: node.log_lines(f"no disk has enough free space|{SET_ASIDE}"), "the broker says why it waits")
     assert not node.log_lines(SET_ASIDE)
     wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "it goes on following")
     with cluster.admin.leader("other").connect() as connection:

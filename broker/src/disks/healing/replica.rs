@@ -26,8 +26,8 @@ use crate::shard::stalls::{Activity, StallDetail};
 /// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
 /// Apache Kafka or of an earlier release would add it at every fetch.
 const DEPARTURES_MAX: u8 = 2;
-const NO_ROOM: &str =
-    "no disk has room for a second copy of it; free space, or reassign the replica";
+const NO_FREE_SPACE: &str =
+    "no disk has enough free space for a second copy of it; free some, or reassign the replica";
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -437,8 +437,8 @@ impl Replica {
             (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
-            (Step::DeclareCorrupt, _) => NO_ROOM,
-            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy() => NO_ROOM,
+            (Step::DeclareCorrupt, _) => NO_FREE_SPACE,
+            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy() => NO_FREE_SPACE,
             (Step::Wait, Leader::Remote { .. }) if self.fault.is_some_and(Fault::needs_copy) => {
                 "its leader does not respond"
             }

@@ -23,7 +23,7 @@ const PIECE_BYTES: usize = 256 << 10;
 #[derive(Debug, Error)]
 pub enum MoveError {
     /// The log has been reported as corrupt.
-    #[error("{} is damaged: {cause}", path.display())]
+    #[error("{} is corrupt: {cause}", path.display())]
     CorruptSource { path: PathBuf, cause: String },
     #[error(
         "{} does not have the bytes that were written to it; check the disk of that directory",
