@@ -1,5 +1,7 @@
 """No fixed limit fails a request that Kafka serves."""
 
+import contextlib
+
 import pytest
 
 from harness import BROKER, CONTROLLER, MIB, error_codes, messages, wait_until
@@ -128,3 +130,18 @@ def test_a_broker_joins_from_a_snapshot_with_large_records(cluster):
     broker = cluster.add(BROKER)
     cluster.start()
     assert cluster.admin.broker_ids() == {controller.id, broker.id}
+
+
+def test_a_metadata_record_that_no_batch_holds_is_rejected(cluster):
+    [node] = cluster.start()
+    credential = {
+        "name": "u",
+        "mechanism": 1,
+        "iterations": 4096,
+        "salt": bytes(20 * MIB),
+        "salted_password": bytes(32),
+    }
+    with contextlib.suppress(ConnectionError):
+        assert error_codes(cluster.admin.call("AlterUserScramCredentials", 0, {"upsertions": [credential]}))
+    wait_until(lambda: node.log_lines("metadata record exceeds 8 MiB"), "the log names the limit")
+    cluster.admin.create_topic("t")

@@ -14,6 +14,14 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// An upper bound for the size of a record in a batch, without its value.
 const RECORD_OVERHEAD_BYTES: usize = 16;
 
+/// The size of the first record that no batch can hold, if there is one.
+pub(super) fn oversized_record(records: &[MetadataRecord], metadata_version: i16) -> Option<usize> {
+    let mut sizes = records
+        .iter()
+        .map(|record| record.encode(metadata_version).len());
+    sizes.find(|bytes| BATCH_HEADER_BYTES + RECORD_OVERHEAD_BYTES + bytes > BATCH_BYTES_MAX)
+}
+
 /// Encodes the records that belong in the next batch, and at least the first one.
 pub(super) fn next_batch(records: &[MetadataRecord], metadata_version: i16) -> Vec<Bytes> {
     let mut encoded = Vec::new();

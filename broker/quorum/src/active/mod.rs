@@ -110,7 +110,7 @@ impl ActiveController {
         let forwarded = listener.is_some();
         let is_local_shutdown = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
             if !forwarded && heartbeat.want_shut_down);
-        let (records, response) = match sole_voter {
+        let (mut records, mut response) = match sole_voter {
             Some(sole_voter) if is_local_shutdown => {
                 self.shut_down_local_broker(settings, sole_voter)
             }
@@ -132,6 +132,15 @@ impl ActiveController {
                 }
             }
         };
+        if let Some(bytes) = batching::oversized_record(&records, self.proposed.metadata_version())
+        {
+            tracing::warn!(
+                bytes,
+                "rejected a request whose metadata record exceeds 8 MiB"
+            );
+            records.clear();
+            response = ControlResponse::Unavailable;
+        }
         decision_log::log_request(&request, requester.as_deref(), records.len());
         decision_log::log_exceeded_limit(&response);
         let batches = self.propose(&records)?;
