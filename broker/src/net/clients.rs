@@ -44,8 +44,8 @@ pub(crate) struct Clients {
     pub(super) descriptions: Semaphore,
     /// The offset commits behind which their connections read further requests.
     pub(crate) offset_commits: Semaphore,
-    /// The state of produces, and of other requests that wait behind an earlier one. Nothing waits for this pool: a
-    /// connection that finds it full reads its next request only when this one is complete.
+    /// The state of produces, and of other requests that wait behind an earlier one. A connection that finds this pool
+    /// full reads its next request only when this one is complete.
     pub(crate) waiting_requests: Semaphore,
     pub(crate) conversions: ConversionMemory,
     pub(crate) sockets: SocketMemory,

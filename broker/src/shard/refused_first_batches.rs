@@ -1,4 +1,4 @@
-//! The producers whose first batch for a partition this shard has recently refused with a retriable error. Pure; time is
+//! The producers whose first batch for a partition this shard has recently refused, and who will retry it. Pure; time is
 //! a parameter.
 //!
 //! A producer has several batches in flight. If the first is refused and the cause ends before the second arrives, the

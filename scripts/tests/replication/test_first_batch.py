@@ -2,11 +2,11 @@
 
 import pytest
 
-from harness import error_codes, record_batch, wait_until
+from harness import MIB, error_codes, record_batch, wait_until
 from harness.admin import TRANSACTION
 from tests.replication.clusters import ONE_REPLICA, call_until_accepted, delete_records_request
 
-NONE, UNKNOWN_TOPIC_OR_PARTITION, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 3, 45
+NONE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 3, 10, 45
 PARTITIONS = 4
 
 
@@ -40,6 +40,9 @@ def test_a_refused_first_batch_is_not_skipped_after_other_producers_have_written
             assert produce(connection, partition, 8, 0) == NONE
             errors = [produce(connection, partition, 7, sequence) for sequence in (1, 0, 1)]
             assert errors == [OUT_OF_ORDER_SEQUENCE_NUMBER, NONE, NONE]
+        too_large = record_batch([bytes(2 * MIB)], producer_id=9)
+        assert connection.produce("t", 0, too_large)["error_code"] == MESSAGE_TOO_LARGE
+        assert [produce(connection, 0, 9, sequence) for sequence in (1, 0, 1)] == [OUT_OF_ORDER_SEQUENCE_NUMBER, 0, 0]
 
 
 def test_a_first_batch_whose_transaction_could_not_be_verified_is_not_skipped(cluster):

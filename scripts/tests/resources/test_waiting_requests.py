@@ -7,6 +7,8 @@ import time
 import pytest
 
 from harness import (
+    BROKER,
+    CONTROLLER,
     KIB,
     MIB,
     Disk,
@@ -18,11 +20,12 @@ from harness import (
     record_batch,
     wait_until,
 )
+from harness.admin import TRANSACTION
 from harness.connection import API_KEYS, MESSAGES, PRODUCE_VERSION
 from harness.raw_load import request_frame
-from harness.records import encode_records, framed_batch
+from harness.records import TRANSACTIONAL, encode_records, framed_batch
 from tests.old_formats.message_sets import message, wrapper
-from tests.replication.clusters import KEEP_IN_ISR
+from tests.replication.clusters import KEEP_IN_ISR, ONE_REPLICA, call_until_accepted
 from tests.resources.test_request_memory import request_memory
 
 GZIP = 1
@@ -75,6 +78,35 @@ def test_batches_that_grow_when_they_are_converted_take_bounded_memory(cluster, 
     assert node.peak_anonymous_rss() - before < 160 * MIB
 
 
+def test_a_transaction_is_verified_once_and_before_its_batches_are_converted(cluster):
+    for roles in (CONTROLLER, BROKER, BROKER):
+        cluster.add(roles)
+    settings = SMALL_MEMORY | ONE_REPLICA | KEEP_IN_ISR | {"transaction.state.log.num.partitions": 1}
+    cluster.start(shards=1, settings=settings)
+    coordinator = cluster.admin.coordinator("id", TRANSACTION)
+    [leader] = set(cluster.brokers) - {coordinator}
+    requests, partitions_each = 6, 3
+    assignment = [[leader.id]] * (requests * partitions_each)
+    cluster.admin.create_topic("t", assignment=assignment, configs={"compression.type": "uncompressed"})
+    started = call_until_accepted(
+        coordinator, "InitProducerId", 1, {"transactional_id": "id", "transaction_timeout_ms": FOREVER_MS}
+    )
+    producer = (started["producer_id"], started["producer_epoch"], 0)
+    batch = framed_batch(gzip.compress(encode_records([bytes(900 * KIB)])), 1, GZIP | TRANSACTIONAL, producer)
+    records_before = cluster.admin.end_offsets("__transaction_state")[0]
+    with contextlib.ExitStack() as stack:
+        *waiting, other = [stack.enter_context(leader.connect(timeout=20)) for _ in range(requests + 1)]
+        with coordinator.paused():
+            for number, connection in enumerate(waiting):
+                partitions = range(number * partitions_each, (number + 1) * partitions_each)
+                request = produce_request("t", dict.fromkeys(partitions, batch)) | {"transactional_id": "id"}
+                connection.send("Produce", PRODUCE_VERSION, request)
+            until_steady(lambda: leader.metric("millrace_shard_request_memory_bytes"))
+            assert not error_codes(other.produce("t", 0, compressible(PRODUCE_VERSION, 100)))
+        assert not error_codes([connection.receive() for connection in waiting])
+    assert cluster.admin.end_offsets("__transaction_state")[0] - records_before <= requests
+
+
 @pytest.mark.parametrize("shards", [1, 4])
 @pytest.mark.parametrize("partitions", [1, 100])
 def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, shards, partitions):
@@ -85,7 +117,7 @@ def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, 
     request = produce_request("t", dict.fromkeys(range(partitions), record_batch([b""])))
     body = MESSAGES["request", API_KEYS["Produce"]].encode(request, 3)
     state_bytes = 2 * KIB + 512 * partitions
-    requests_each = IN_FLIGHT_MAX if partitions == 1 else 8
+    requests_each = IN_FLIGHT_MAX if partitions == 1 else 2
     producers = REQUEST_MEMORY * 5 // 4 // (state_bytes * requests_each)
     assert not error_codes(cluster.admin.call("Produce", 3, body))
 
@@ -100,9 +132,10 @@ def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, 
                     connection.send("Produce", 3, body)
             waiting = until_steady(appended_requests)
             assert 0 < waiting * state_bytes < REQUEST_MEMORY
-            if partitions == 1:
-                with leader.connect(timeout=30) as other:
-                    assert not error_codes(other.produce("local", 0, record_batch([b"not delayed"])))
+            for _ in range(shards):
+                other = stack.enter_context(leader.connect(timeout=30))
+                assert not error_codes(other.produce("local", 0, record_batch([b"not delayed"])))
+                other.checked_call("Metadata", 12, {"topics": [{"name": "local"}]})
         for connection in connections:
             assert not error_codes([connection.receive() for _ in range(requests_each)])
 

@@ -150,15 +150,8 @@ impl Append {
         self.batch.header.size_bytes()
     }
 
-    pub(super) fn is_transactional(&self) -> bool {
-        self.batch.header.is_transactional()
-    }
-
-    pub(super) fn producer(&self) -> ProducerIdentity {
-        ProducerIdentity {
-            id: self.batch.header.producer_id,
-            epoch: self.batch.header.producer_epoch,
-        }
+    fn producer(&self) -> ProducerIdentity {
+        producer_of(&self.batch.header)
     }
 
     pub(super) fn traffic(&self) -> Traffic {
@@ -186,6 +179,13 @@ impl Append {
         let appended = partition.append(records, &self.batch, now_ms)?;
         (shard.load).count_appended(self.id, &partition, self.traffic());
         Ok((partition, appended))
+    }
+}
+
+pub(super) fn producer_of(batch: &BatchHeader) -> ProducerIdentity {
+    ProducerIdentity {
+        id: batch.producer_id,
+        epoch: batch.producer_epoch,
     }
 }
 

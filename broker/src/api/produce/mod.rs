@@ -6,17 +6,17 @@
 //! durable on this broker; `acks=all` also waits until the high watermark has passed them. `acks=0` gets no
 //! response, and a failure closes the connection.
 //!
-//! The steps are plain functions: `validation`, `admission`, `routing`, `append` and `response`. A step that cannot go on
+//! The steps are plain functions: `verification`, `validation`, `routing`, `append` and `response`. A step that cannot go on
 //! returns a [`Wait`], and only then does the request become a future, which repeats the steps from where they stopped.
 //! Before a batch waits to be validated, the batches ahead of it take the remaining steps, so that the request holds no
 //! converted batch while it waits.
 
-mod admission;
 mod append;
 mod first_batch;
 mod response;
 mod routing;
 mod validation;
+mod verification;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -29,10 +29,10 @@ use smallvec::SmallVec;
 use self::append::{Append, AppendResult};
 pub(crate) use self::validation::BatchRejection;
 use self::validation::SlowBatch;
+use self::verification::Verified;
 use crate::api::{Call, CloseReason, HandlerResult, Handling, Outcome, WAITING_REQUEST_BYTES};
 use crate::net::broker_memory::Decoded;
 use crate::net::memory_limits::ENTRY_BYTES;
-use crate::net::request_class::RequestClass;
 use crate::net::waiting_produces::WaitingProduce;
 use crate::partition::{PendingAppends, Until};
 use crate::shard::Shard;
@@ -45,8 +45,10 @@ const ACKS_LEADER: i16 = 1;
 const ACKS_ALL: i16 = -1;
 /// What a request holds for each partition until its response is ready, however small the batch is.
 const PARTITION_STATE_BYTES: usize = 512;
-/// A connection may have one request with this much state without a charge, so small produces never wait for it.
+/// A connection may have one request without a charge for its state, if that is at most this much or this multiple of
+/// its body, which is charged. So only requests with many very small batches ever wait for that memory.
 const UNCHARGED_STATE_BYTES_MAX: usize = 16 << 10;
+const UNCHARGED_STATE_FACTOR: usize = 2;
 /// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
 /// bytes can claim a thousand invalid records, and a request can hold many batches.
 const RECORD_ERRORS_MAX: usize = 2048;
@@ -89,17 +91,19 @@ struct Progress {
     /// The batches that it may handle before the shard's other tasks run.
     batches_left: usize,
     record_errors_left: usize,
-    /// A partition is not known to be open, or a batch is transactional.
-    needs_admission: bool,
+    /// By position, for a request with a transactional id.
+    verified: Vec<Verified>,
+    /// A partition is not known to be open.
+    needs_opening: bool,
 }
 
 /// Why a request cannot go on now.
 enum Wait {
-    /// The pool for the state of waiting requests is full.
-    Memory,
+    /// The pool for the state of waiting requests is full, or the request has a transaction to verify.
+    Preparation,
     Turn,
     Validation(Box<SlowBatch>),
-    Admission,
+    Opening,
     /// A partition of the broker moves to another shard, or has moved.
     Move,
     /// The mailbox's lane to an owner is full.
@@ -122,7 +126,8 @@ pub(super) fn handle(mut call: Call) -> Result<Handling, CloseReason> {
         calls: shard.mailbox.group(),
         batches_left: long_work::AT_ONCE,
         record_errors_left: RECORD_ERRORS_MAX,
-        needs_admission: false,
+        verified: Vec::new(),
+        needs_opening: false,
     };
     let waiting_requests = &shard.clients.waiting_requests;
     let mut produce = Produce {
@@ -133,9 +138,11 @@ pub(super) fn handle(mut call: Call) -> Result<Handling, CloseReason> {
         outcomes: SmallVec::new(),
         sent: Vec::new(),
     };
-    let advanced = match produce.state_memory {
-        Some(_) => produce.advance(&mut progress),
-        None => Err(Wait::Memory),
+    let is_prepared = produce.state_memory.is_some() && produce.request.transactional_id.is_none();
+    let advanced = if is_prepared {
+        produce.advance(&mut progress)
+    } else {
+        Err(Wait::Preparation)
     };
     Ok(match advanced {
         Ok(()) => Handling::Done(HandlerResult::Appended(produce.acknowledgement())),
@@ -149,8 +156,8 @@ impl Produce {
         if progress.postponed.is_none() {
             self.validate(progress)?;
         }
-        if progress.needs_admission {
-            return Err(Wait::Admission);
+        if progress.needs_opening {
+            return Err(Wait::Opening);
         }
         self.send(progress)?;
         if progress.first_position + progress.appends.len() < self.outcomes.len() {
@@ -162,13 +169,25 @@ impl Produce {
         }
     }
 
-    /// Charges a large state to the memory for decoded requests instead.
+    async fn prepare(&mut self, progress: &mut Progress) {
+        if self.state_memory.is_none() {
+            self.wait_for_state_memory().await;
+        }
+        self.verify(progress).await;
+    }
+
+    /// The state may wait for replicas, so it takes none of the shard's memory that heartbeats and commits need.
     async fn wait_for_state_memory(&mut self) {
+        let shard = &self.call.connection.shard;
         let bytes = state_bytes(&self.request);
-        if bytes > UNCHARGED_STATE_BYTES_MAX {
-            let shard = &self.call.connection.shard;
-            let budget = &shard.clients.request_memory(RequestClass::Client).decoded;
-            self.call.decoded = Some(Decoded::acquire(shard, budget, bytes).await);
+        let uncharged_max = UNCHARGED_STATE_FACTOR * self.request.body().len();
+        if bytes <= uncharged_max.max(UNCHARGED_STATE_BYTES_MAX) {
+            return;
+        }
+        if bytes <= shard.clients.limits.waiting_requests() {
+            self.state_memory = Some(shard.clients.waiting_requests.acquire(bytes).await);
+        } else {
+            self.call.decoded = Some(Decoded::for_description(shard, bytes).await);
         }
     }
 
@@ -181,13 +200,13 @@ impl Produce {
         while let Err(wait) = next {
             let shard = &self.call.connection.shard;
             match wait {
-                Wait::Memory => Box::pin(self.wait_for_state_memory()).await,
+                Wait::Preparation => Box::pin(self.prepare(&mut progress)).await,
                 Wait::Turn => {
                     shard.long_work.next_piece().await;
                     progress.batches_left = routing::APPENDS_PER_YIELD;
                 }
                 Wait::Validation(batch) => self.validate_slowly(&mut progress, batch).await,
-                Wait::Admission => Box::pin(self.admit(&mut progress)).await,
+                Wait::Opening => Box::pin(self.open_partitions(&mut progress)).await,
                 Wait::Move => progress.route_again(shard).await,
                 Wait::Lane => progress.calls.room().await,
             }

@@ -1,5 +1,6 @@
 //! Hands the batches of a produce request to the shards that own their partitions. Shell.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use storage::journal::space::append_bytes;
@@ -16,6 +17,22 @@ pub(super) const APPENDS_PER_YIELD: usize = 256;
 const PIECE_ROOM: u64 = 1 << 20;
 
 impl Produce {
+    /// Removes the batches whose partitions cannot be opened, and sets their errors.
+    pub(super) async fn open_partitions(&mut self, progress: &mut Progress) {
+        let shard = &self.call.connection.shard;
+        let mut pieces = shard.long_work.pieces();
+        let mut rejected = BTreeSet::new();
+        for append in &progress.appends {
+            pieces.spend(1).await;
+            if let Err(error) = shard.ensure_open(append.id).await {
+                self.outcomes[append.position].error_code = error;
+                rejected.insert(append.position);
+            }
+        }
+        (progress.appends).retain(|append| !rejected.contains(&append.position));
+        progress.needs_opening = false;
+    }
+
     /// Sends the appends that are left, in pieces that have one owner each.
     pub(super) fn send(&mut self, progress: &mut Progress) -> Result<(), Wait> {
         // Nothing waits between this check and the calls, so no append reaches a shard that its partition has left.

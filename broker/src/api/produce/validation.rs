@@ -14,6 +14,7 @@ use protocol::records::{BatchError, ProduceRules};
 use runtime::clock;
 
 use super::append::Append;
+use super::verification::NO_TRANSACTION;
 use super::{ACKS_ALL, ACKS_LEADER, ACKS_NONE, Produce, Progress, Wait};
 use crate::api::Call;
 use crate::api::common::batch_validation::{self, Delay, NotValidated};
@@ -99,7 +100,7 @@ impl Produce {
             let outcome = match batch_validation::validate_now(shard, records, rules, &topic.config)
             {
                 Ok((converted, batch)) => {
-                    progress.needs_admission |= !is_open(id.index);
+                    progress.needs_opening |= !is_open(id.index);
                     let append = Append::new(
                         outcomes.len(),
                         *partition,
@@ -135,7 +136,7 @@ impl Produce {
             batch_validation::resume(shard, slow.delay, records, slow.rules, &slow.config);
         let outcome = match validated.await {
             Ok((records, batch)) => {
-                progress.needs_admission = true;
+                progress.needs_opening = true;
                 let append = Append::new(
                     position,
                     partition,
@@ -182,7 +183,16 @@ impl Progress {
         }
         append.look_up_refusal(&call.connection.shard, topic);
         call.connection.traffic.add(append.traffic());
-        self.needs_admission |= append.is_transactional();
+        if append.header().is_transactional() {
+            match self
+                .verified
+                .get(append.position)
+                .unwrap_or(&NO_TRANSACTION)
+            {
+                Ok(admission) => append.admission = *admission,
+                Err(unverified) => return unverified.outcome(),
+            }
+        }
         self.appends.push(append);
         ProduceOutcome::failed(ErrorCode::UnknownServerError, None)
     }
@@ -200,7 +210,10 @@ impl Progress {
 
 /// Authorizes the transactional id. The batch headers, not the request's field, decide whether the produce is
 /// transactional (CVE-2018-17196).
-fn authorize_transaction(call: &Call, request: &ProduceRequest) -> Result<(), ErrorCode> {
+pub(super) fn authorize_transaction(
+    call: &Call,
+    request: &ProduceRequest,
+) -> Result<(), ErrorCode> {
     let mut batches = request
         .partitions
         .iter()
@@ -218,15 +231,19 @@ fn authorize_transaction(call: &Call, request: &ProduceRequest) -> Result<(), Er
 }
 
 /// What applies to all batches of a request for one topic.
-struct TopicRules<'a> {
-    image: &'a TopicImage,
+pub(super) struct TopicRules<'a> {
+    pub(super) image: &'a TopicImage,
     config: Rc<TopicConfig>,
     batch_rules: ProduceRules,
 }
 
 impl<'a> TopicRules<'a> {
     /// Resolves and authorizes a topic of the request.
-    fn resolve(call: &Call, image: &'a ClusterImage, named: &TopicRef) -> Result<Self, ErrorCode> {
+    pub(super) fn resolve(
+        call: &Call,
+        image: &'a ClusterImage,
+        named: &TopicRef,
+    ) -> Result<Self, ErrorCode> {
         let connection = &call.connection;
         let authorized = &connection.authorized_topics;
         let topic = call
@@ -250,7 +267,12 @@ impl<'a> TopicRules<'a> {
     }
 
     /// The checks that the metadata allows. The owner checks the rest of the replica's state.
-    fn check_partition(&self, shard: &Shard, index: i32, acks: i16) -> Result<(), ErrorCode> {
+    pub(super) fn check_partition(
+        &self,
+        shard: &Shard,
+        index: i32,
+        acks: i16,
+    ) -> Result<(), ErrorCode> {
         let partition = self
             .image
             .partition(index)
