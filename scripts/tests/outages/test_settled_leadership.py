@@ -77,6 +77,29 @@ def test_the_status_reports_the_corruption_and_no_outage(cluster, shards):
     assert "1 partition of t" in problems(intact, "warning")["corrupt_replicas"]
 
 
+def test_a_corrupt_follower_on_a_full_disk_lets_no_other_replica_stop(cluster, shards):
+    cluster.add(CONTROLLER)
+    cluster.expect_errors(*error_lines.CORRUPT_REPLICA, *error_lines.FULL_DISK)
+    leader, follower, corrupt = cluster.add(BROKER), cluster.add(BROKER), cluster.add(BROKER, limits=small_disk())
+    cluster.start(shards=shards, settings=SETTINGS)
+    replicas = [leader.id, follower.id, corrupt.id]
+    cluster.admin.create_topic("t", assignment=[replicas], configs={"min.insync.replicas": 2})
+    cluster.fill("t", LOG_BYTES)
+    corrupt.stop()
+    (corrupt.data / "t-0" / "corrupt-replica").touch()
+    leave_free(corrupt, RESERVE + FREE_BYTES)
+    corrupt.start()
+
+    def can_stop():
+        return run_status(leader.address, "--can-stop", follower.id).returncode == 0
+
+    wait_until(lambda: cluster.admin.partitions("t")[0]["offline_replicas"], "the corruption is recorded")
+    wait_until(can_stop, "the corrupt follower counts")
+    leave_free(corrupt, RESERVE // 2)
+    wait_until(lambda: not can_stop(), "it no longer counts")
+    assert corrupt.id in cluster.admin.partitions("t")[0]["isr_nodes"]
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("controller_type", [Node, KafkaNode], ids=["millrace", "kafka"])
 def test_it_leads_only_for_a_replica_that_is_down_or_full(new_cluster, shards, controller_type):

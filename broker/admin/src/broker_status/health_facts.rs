@@ -13,7 +13,7 @@ pub struct HealthFacts {
     pub failed_directories: Vec<String>,
     pub unavailable_partitions: Vec<UnavailablePartitions>,
     /// The partitions, by topic, whose replica on this broker is corrupt and waits to be copied. Such a replica accepts
-    /// writes, although `Metadata` lists it as offline.
+    /// writes while its disk does, although `Metadata` lists it as offline.
     pub corrupt_replicas: BTreeMap<String, BTreeSet<i32>>,
     /// `millrace.disk.reserve.bytes`.
     pub disk_reserve_bytes: u64,

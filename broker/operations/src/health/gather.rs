@@ -134,6 +134,12 @@ fn mark_corrupt_replicas(evidence: &mut Evidence) {
         let Some(status) = &details.status else {
             continue;
         };
+        // A replica stays corrupt in the metadata when its disk fills up or hangs, but then it accepts no writes.
+        if !status.health.full_directories.is_empty()
+            || !status.health.failed_directories.is_empty()
+        {
+            continue;
+        }
         for topic in &mut evidence.topics {
             let indexes = status.health.corrupt_replicas.get(&*topic.image.name);
             let replicas = indexes.into_iter().flatten().map(|index| (*index, *broker));

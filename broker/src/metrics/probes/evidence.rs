@@ -47,7 +47,8 @@ pub(in crate::metrics) fn evidence_of(
         min_isr: Some(min_isr_of(image, settings, topic)),
         are_configs_denied: false,
         offline_replicas: offline_replicas(image, topic),
-        corrupt_replicas: corrupt_replicas(image, topic),
+        // The metadata does not show whether the disk of a corrupt replica accepts writes, so none counts.
+        corrupt_replicas: BTreeSet::new(),
     });
     let mut evidence = Evidence {
         brokers: (image.brokers.iter())
@@ -60,16 +61,6 @@ pub(in crate::metrics) fn evidence_of(
     };
     evidence.mark_stale_brokers();
     evidence
-}
-
-fn corrupt_replicas(image: &ClusterImage, topic: &TopicImage) -> BTreeSet<(i32, i32)> {
-    let mut found = BTreeSet::new();
-    for (index, partition) in (0..).zip(&topic.partitions) {
-        let replicas = partition.replicas.iter().copied();
-        let corrupt = replicas.filter(|id| controller::is_corrupt(image, partition, *id));
-        found.extend(corrupt.map(|id| (index, id)));
-    }
-    found
 }
 
 fn offline_replicas(image: &ClusterImage, topic: &TopicImage) -> Vec<Vec<i32>> {
