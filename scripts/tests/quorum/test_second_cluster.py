@@ -276,12 +276,24 @@ def test_a_missing_file_fails(directory):
     assert not (directory / "data").exists()
 
 
-def test_the_files_of_kafkas_images_stand_for_the_environment(directory):
-    file = "/opt/kafka/config/server.properties"
-    random_id = millrace("storage", "random-uuid").stdout.strip()
-    for cluster_id in (CLUSTER_ID, random_id):
-        format_from_environment(directory / "given", file, "--standalone", f"--cluster-id={cluster_id}")
-    format_from_environment(directory / "configured", file, f"--cluster-id={random_id}", CLUSTER_ID=CLUSTER_ID)
+def test_the_bare_call_of_kafkas_images_leaves_the_formatting_to_the_startup(directory):
+    format_from_environment(directory / "data", "/etc/kafka/kafka.properties", "-g", "-t", CLUSTER_ID)
+    assert not (directory / "data").exists()
+
+
+def test_the_files_of_kafkas_images_stand_for_an_environment_that_has_the_settings(directory):
+    def run(name, *options, **keywords):
+        format_from_environment(directory / name, "/opt/kafka/config/server.properties", *options, **keywords)
+
+    given = f"--cluster-id={CLUSTER_ID}"
+    other = "--cluster-id=" + millrace("storage", "random-uuid").stdout.strip()
+    run("given", "--standalone", given, status=1)
+    assert not (directory / "given").exists()
+    for options in ([given], [given], [other, "-g"]):
+        run("given", "--standalone", *options, KAFKA_NODE_ID="7")
+    for cluster_id in (given, other):
+        run("given", NO_INITIAL_CONTROLLERS, cluster_id, status=1, KAFKA_NODE_ID="7")
+    run("configured", "--standalone", other, "-g", KAFKA_NODE_ID="7", CLUSTER_ID=CLUSTER_ID)
     for name in ("given", "configured"):
         assert f"cluster.id={CLUSTER_ID}" in (directory / name / "meta.properties").read_text()
 

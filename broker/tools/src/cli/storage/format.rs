@@ -91,7 +91,7 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
 }
 
 /// Like [`format`], for a startup script of Kafka's images. It runs at every startup, often with a random cluster id. So
-/// formatted directories are ignored, and their cluster id or the configured one takes precedence.
+/// with `--ignore-formatted`, the cluster id of a formatted directory or the configured one takes precedence.
 pub(super) fn format_in_image(
     settings: &Settings,
     arguments: &FormatArguments,
@@ -100,12 +100,22 @@ pub(super) fn format_in_image(
     for directory in directories(settings) {
         has_cluster_id |= MetaProperties::load(&directory)?.is_some();
     }
+    let is_overridden = has_cluster_id && arguments.ignore_formatted;
     let arguments = FormatArguments {
-        cluster_id: arguments.cluster_id.clone().filter(|_| !has_cluster_id),
-        ignore_formatted: true,
+        cluster_id: arguments.cluster_id.clone().filter(|_| !is_overridden),
         ..arguments.clone()
     };
     format(settings, &arguments)
+}
+
+/// Whether the arguments specify voters, features or users.
+pub(super) fn has_bootstrap_options(arguments: &FormatArguments) -> bool {
+    arguments.standalone
+        || arguments.no_initial_controllers
+        || arguments.initial_controllers.is_some()
+        || arguments.release_version.is_some()
+        || !arguments.feature.is_empty()
+        || has_users(arguments)
 }
 
 fn has_users(arguments: &FormatArguments) -> bool {

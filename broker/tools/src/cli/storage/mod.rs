@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use admin::text::with_causes;
+use anyhow::{Context as _, ensure};
 use config::Settings;
 use host::random::random_source;
 use metadata::uuid::random_id;
@@ -74,12 +75,19 @@ fn run_with(start: StartArguments, work: Work<'_>) -> ExitCode {
     }
 }
 
-/// Formats with the settings of the environment if the file is one of Kafka's images, and fails otherwise.
+/// Only a file of Kafka's images may be missing. A call without bootstrap options then does nothing, because the first
+/// startup does the same, and some scripts write their configuration only afterwards. Any other call needs the node's
+/// settings in the environment.
 fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
+    let missing = format!("the configuration file {} does not exist", file.display());
     if !IMAGE_CONFIG_FILES.map(Path::new).contains(&file) {
-        let file = file.display();
-        let text = format!("the configuration file {file} does not exist; nothing was formatted");
-        return fail(&text, FAILED);
+        return fail(&format!("{missing}; nothing was formatted"), FAILED);
+    }
+    if !format::has_bootstrap_options(arguments) {
+        return print(&format!(
+            "Nothing was formatted, because {missing}. The first startup formats the log directories, with the \
+             cluster id in CLUSTER_ID or --override cluster.id=ID.\n"
+        ));
     }
     let mut start = StartArguments::default();
     if Path::new(IMAGE_DATA_DIR).is_dir() {
@@ -87,11 +95,16 @@ fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
         start.defaults.push(default);
     }
     run_with(start, &|settings| {
-        let text = format::format_in_image(settings, arguments)?;
-        let file = file.display();
-        Ok(Report::success(format!(
-            "{file} does not exist, so the settings are those of the environment.\n{text}"
-        )))
+        let is_given = |name| settings.layers().is_given(name);
+        let has_node_id = is_given("node.id") || is_given("broker.id");
+        let has_directories = is_given("log.dirs") || is_given("log.dir");
+        ensure!(
+            has_node_id && has_directories,
+            "{missing}, and the environment does not set both KAFKA_NODE_ID and KAFKA_LOG_DIRS; nothing was formatted"
+        );
+        let source = format!("the settings are those of the environment, because {missing}");
+        let text = format::format_in_image(settings, arguments).context(source.clone())?;
+        Ok(Report::success(format!("Note: {source}.\n{text}")))
     })
 }
 
