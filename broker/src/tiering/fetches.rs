@@ -131,6 +131,17 @@ pub(crate) fn deadline(shard: &Shard) -> Duration {
     clock::monotonic() + shard.current_settings.borrow().tiering.fetch_wait
 }
 
+/// Whether the tier's cache has the batches of a read.
+pub(crate) async fn is_cached(shard: &Shard, log: &Log, wanted: RemoteRead) -> bool {
+    let tiering = &shard.tiering;
+    let link = tiering.with_lineage(log, |catalog, lineage| catalog.at(wanted.offset, lineage));
+    let (Some(link), Ok(remote)) = (link, tiering.remote()) else {
+        return false;
+    };
+    let bytes_max = wanted.bytes_max.min(READ_BYTES_MAX);
+    Box::pin(remote.is_cached(&link, bytes_max)).await
+}
+
 /// Reads from the remote tier. Returns `None` if there is no result in time.
 pub(crate) async fn read(
     shard: &Rc<Shard>,

@@ -182,6 +182,21 @@ def test_a_fetch_with_local_records_does_not_wait_for_the_same_read_again(cluste
         wait_until(lambda: with_records(fetch_beside_live(connection, {0: 0})), "the remote records arrive")
 
 
+def test_a_fetch_whose_reads_hang_still_gets_its_cached_partition(cluster, bucket, shards):
+    node = start(cluster, bucket, shards, FEW_READS)
+    remote_topic(cluster, [1] * MANY_PARTITIONS)
+    Topic(cluster, "live", {}).append(sized(KIB))
+    everything = dict.fromkeys(range(MANY_PARTITIONS), 0)
+    with node.connect() as connection:
+        assert with_records(fetch_beside_live(connection, {0: 0})) == {0}
+        alter_brokers(cluster, {WAIT: 300})
+        with bucket.objects.hanging():
+            for _ in range(3):
+                fetch_beside_live(connection, everything)
+            alter_brokers(cluster, {WAIT: 5000})
+            assert with_records(fetch_beside_live(connection, everything)) == {0}
+
+
 def test_a_share_fetch_returns_local_records_while_the_store_hangs(cluster, bucket, shards):
     node = start(cluster, bucket, shards, {"share.coordinator.state.topic.num.partitions": 1})
     queue = Queue(cluster, "t", partitions=2)

@@ -89,6 +89,19 @@ impl Cache {
         cell.get_or_try_init(load).await.cloned()
     }
 
+    /// Whether a chunk is in memory or on the disk.
+    pub(crate) async fn has(&self, id: ChunkId) -> bool {
+        let is_loaded = |chunk: &CachedChunk| chunk.bytes.initialized();
+        let is_in_memory = self
+            .memory
+            .lock()
+            .await
+            .held
+            .get(&id)
+            .is_some_and(is_loaded);
+        is_in_memory || self.spill.has(id).await
+    }
+
     /// The permits to load a chunk that is not in memory.
     async fn permits_for(&self, id: ChunkId) -> &Semaphore {
         if self.spill.has(id).await {

@@ -22,6 +22,11 @@ use crate::segment::Segment;
 const CHUNKS_AHEAD: usize = 2;
 const SEARCHED_AT_ONCE: usize = 256 << 10;
 
+tokio::task_local! {
+    /// While it is set, the read of a chunk that is not cached fails.
+    static CACHE_ONLY: ();
+}
+
 impl Bucket {
     async fn chunk(
         &self,
@@ -30,6 +35,10 @@ impl Bucket {
         number: usize,
         is_done_with: bool,
     ) -> Result<Bytes> {
+        let id = (segment.id, suffix, number);
+        if CACHE_ONLY.try_with(|()| ()).is_ok() {
+            ensure!(self.cache.has(id).await, "its .{suffix} is not cached");
+        }
         let download = async {
             let from = (number * CHUNK_BYTES) as u64;
             let chunk = self
@@ -39,13 +48,7 @@ impl Bucket {
             self.downloads.admit(chunk.len()).await;
             Ok(chunk)
         };
-        self.cache
-            .get(
-                (segment.id, suffix, number),
-                is_done_with,
-                Box::pin(download),
-            )
-            .await
+        self.cache.get(id, is_done_with, Box::pin(download)).await
     }
 
     async fn range(
@@ -140,6 +143,16 @@ impl Bucket {
             complete_bytes += batch.len();
         }
         Ok((read.slice(..complete_bytes), first.start + complete_bytes))
+    }
+
+    pub(crate) async fn is_cached(
+        &self,
+        segment: &Segment,
+        offsets: Range<i64>,
+        bytes_max: usize,
+    ) -> bool {
+        let read = self.batches(segment, offsets, bytes_max);
+        CACHE_ONLY.scope((), read).await.is_ok()
     }
 
     pub(crate) async fn read(

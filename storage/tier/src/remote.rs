@@ -203,6 +203,15 @@ impl Remote {
         .await
     }
 
+    /// Whether the cache has all that [`Self::read`] needs. Does not wait for the store.
+    pub async fn is_cached(&self, link: &Link, bytes_max: usize) -> bool {
+        let offsets = link.offsets.clone();
+        let checked = self.run(&link.segment, async move |bucket, segment| {
+            Ok(bucket.is_cached(&segment, offsets, bytes_max).await)
+        });
+        checked.await.unwrap_or(false)
+    }
+
     /// The link's first record whose timestamp is at or after `timestamp`.
     pub async fn search(
         &self,

@@ -72,10 +72,17 @@ pub(super) fn read_here(
     let concurrency = reads_max.saturating_sub(passed_over.count());
     tasks::for_each(reads, concurrency.max(1), move |read| {
         let mut limits = limits;
-        if concurrency == 0 || is_passed_over(&shard, &read) {
+        if is_passed_over(&shard, &read) {
             limits.deadline = Duration::ZERO;
         }
-        read_one(Rc::clone(&shard), Rc::clone(&watches), read, limits)
+        let may_download = concurrency > 0;
+        read_one(
+            Rc::clone(&shard),
+            Rc::clone(&watches),
+            read,
+            limits,
+            may_download,
+        )
     })
 }
 
@@ -84,6 +91,7 @@ async fn read_one(
     watches: Rc<SessionWatches>,
     read: PartitionRead,
     limits: RemoteLimits,
+    may_download: bool,
 ) -> ReadResult {
     let limit = read.grant.unwrap_or(Limit::NOTHING);
     let validate = || read::read_and_watch(&shard, &watches, &read, limit, Pass::Again);
@@ -97,7 +105,11 @@ async fn read_one(
         bytes_max: limit.bytes.min(limits.bytes_max),
         isolation: watches.params.isolation,
     };
-    let found = fetches::read(&shard, partition.log(), wanted, limits.deadline).await;
+    let found = if may_download || fetches::is_cached(&shard, partition.log(), wanted).await {
+        fetches::read(&shard, partition.log(), wanted, limits.deadline).await
+    } else {
+        None
+    };
     // The leadership or the log start offset may have changed during the read.
     let mut result = validate().await;
     match found.filter(|_| result.is_remote()) {
