@@ -18,6 +18,8 @@ use crate::configs::push_or_reject;
 
 /// 3.5-IV2. Older nodes cannot apply the records of SCRAM credentials.
 const SCRAM_METADATA_VERSION: i16 = 11;
+/// A metadata batch holds 8 MiB, and the other fields of the record take less than 64 KiB.
+const SALT_BYTES_MAX: usize = (8 << 20) - (64 << 10);
 
 pub fn alter_user_scram_credentials(
     image: &ClusterImage,
@@ -91,7 +93,7 @@ fn delete(
 /// Validates a credential and builds its record.
 ///
 /// # Errors
-/// The user name, mechanism, iteration count or salted password is invalid.
+/// The user name, mechanism, iteration count, salt or salted password is invalid.
 pub fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, ApiError> {
     let mechanism = check(&upsertion.name, upsertion.mechanism)?;
     let unacceptable = |text: &str| Err(ApiError::new(ErrorCode::UnacceptableCredential, text));
@@ -104,6 +106,10 @@ pub fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord
     if upsertion.salted_password.is_empty() {
         // Kafka returns the same generic error
         return Err(ApiError::from(ErrorCode::UnknownServerError));
+    }
+    if upsertion.salt.len() > SALT_BYTES_MAX {
+        let text = "The salt is too large for a metadata record";
+        return Err(ApiError::new(ErrorCode::RecordListTooLarge, text));
     }
     let credential = mechanism.credential(
         &upsertion.salted_password,

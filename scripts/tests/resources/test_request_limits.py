@@ -1,12 +1,10 @@
 """No fixed limit fails a request that Kafka serves."""
 
-import contextlib
-
 import pytest
 
 from harness import BROKER, CONTROLLER, MIB, error_codes, messages, wait_until
 
-INVALID_REQUEST, MEMBER_ID_REQUIRED = 42, 79
+RECORD_LIST_TOO_LARGE, INVALID_REQUEST, MEMBER_ID_REQUIRED = 18, 42, 79
 HOUR_MS = 3_600_000
 ANY, TOPIC, LITERAL, READ, ALLOW = 1, 2, 3, 3, 3
 
@@ -133,15 +131,17 @@ def test_a_broker_joins_from_a_snapshot_with_large_records(cluster):
 
 
 def test_a_metadata_record_that_no_batch_holds_is_rejected(cluster):
-    [node] = cluster.start()
+    controller = cluster.add(CONTROLLER)
+    cluster.add(BROKER)
+    cluster.start()
     credential = {
         "name": "u",
         "mechanism": 1,
         "iterations": 4096,
-        "salt": bytes(20 * MIB),
+        "salt": bytes(9 * MIB),
         "salted_password": bytes(32),
     }
-    with contextlib.suppress(ConnectionError):
-        assert error_codes(cluster.admin.call("AlterUserScramCredentials", 0, {"upsertions": [credential]}))
-    wait_until(lambda: node.log_lines("metadata record exceeds 8 MiB"), "the log names the limit")
+    response = cluster.admin.call("AlterUserScramCredentials", 0, {"upsertions": [credential]})
+    assert error_codes(response) == {RECORD_LIST_TOO_LARGE}
+    wait_until(lambda: controller.log_lines("too large for a metadata record"), "the log names the limit")
     cluster.admin.create_topic("t")

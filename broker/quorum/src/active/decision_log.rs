@@ -63,6 +63,11 @@ pub(super) fn log_exceeded_limit(response: &ControlResponse) {
         tracing::warn!(
             "rejected a delegation token whose principals are too long; name fewer renewers"
         );
+    } else if let ControlResponse::AlterUserScramCredentials(response) = response
+        && (response.results.iter())
+            .any(|result| result.error_code == ErrorCode::RecordListTooLarge.code())
+    {
+        tracing::warn!("rejected a SCRAM credential whose salt is too large for a metadata record");
     } else if let ControlResponse::DeleteAcls(response) = response
         && let Some(failed) = response
             .filter_results

@@ -132,6 +132,7 @@ impl ActiveController {
                 }
             }
         };
+        // The handlers of admin requests bound their records. This is for the registrations of nodes, which retry anyway.
         if let Some(bytes) = batching::oversized_record(&records, self.proposed.metadata_version())
         {
             tracing::warn!(
