@@ -210,7 +210,7 @@ async fn wait_for_controller(
 fn part_length(topics: &[CreatableTopic], partitions_default: i32) -> usize {
     let records_of = |topic: &CreatableTopic| {
         let partitions = usize::try_from(topic.num_partitions)
-            .unwrap_or(partitions_default.unsigned_abs() as usize);
+            .unwrap_or_else(|_| partitions_default.unsigned_abs() as usize);
         1 + topic.configs.len() + partitions
     };
     let records = topics.iter().map(records_of).max().unwrap_or(1);

@@ -4,6 +4,11 @@
 //! An initial burst is throttled for as long as in Kafka. After it a client proceeds evenly, whereas Kafka's
 //! windows make it stop and go.
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "only a fetch that its quota has refused takes the lock, for a few instructions"
+)]
+
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
