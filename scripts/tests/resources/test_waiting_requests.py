@@ -113,11 +113,11 @@ def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, 
     leader, follower = cluster.add(), cluster.add("broker")
     cluster.start(shards=shards, settings=SMALL_MEMORY | KEEP_IN_ISR)
     cluster.admin.create_topic("t", assignment=[[1, 2]] * partitions)
-    cluster.admin.create_topic("local", assignment=[[1]])
+    cluster.admin.create_topic("local", assignment=[[1]] * partitions)
     request = produce_request("t", dict.fromkeys(range(partitions), record_batch([b""])))
     body = MESSAGES["request", API_KEYS["Produce"]].encode(request, 3)
     state_bytes = 2 * KIB + 512 * partitions
-    requests_each = IN_FLIGHT_MAX if partitions == 1 else 2
+    requests_each = IN_FLIGHT_MAX if partitions == 1 else 8
     producers = REQUEST_MEMORY * 5 // 4 // (state_bytes * requests_each)
     assert not error_codes(cluster.admin.call("Produce", 3, body))
 
@@ -134,7 +134,8 @@ def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, 
             assert 0 < waiting * state_bytes < REQUEST_MEMORY
             for _ in range(shards):
                 other = stack.enter_context(leader.connect(timeout=30))
-                assert not error_codes(other.produce("local", 0, record_batch([b"not delayed"])))
+                healthy = produce_request("local", dict.fromkeys(range(partitions), record_batch([b""])))
+                other.checked_call("Produce", PRODUCE_VERSION, healthy)
                 other.checked_call("Metadata", 12, {"topics": [{"name": "local"}]})
         for connection in connections:
             assert not error_codes([connection.receive() for _ in range(requests_each)])

@@ -85,9 +85,7 @@ fn remember_refusal(
     partition: i32,
     error: ErrorCode,
 ) {
-    // The Java producer splits a batch that is too large, and sends its parts with the same sequences.
-    let is_retried = error.is_retriable() || error == ErrorCode::MessageTooLarge;
-    if is_retried && batch.has_producer_id() && batch.base_sequence == 0 {
+    if error.is_retriable() && batch.has_producer_id() && batch.base_sequence == 0 {
         let key = ProducerPartition::new(batch, topic, partition);
         let mut refused = shard.refused_first_batches.borrow_mut();
         refused.insert(key, clock::latest());

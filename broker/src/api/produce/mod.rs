@@ -45,10 +45,8 @@ const ACKS_LEADER: i16 = 1;
 const ACKS_ALL: i16 = -1;
 /// What a request holds for each partition until its response is ready, however small the batch is.
 const PARTITION_STATE_BYTES: usize = 512;
-/// A connection may have one request without a charge for its state, if that is at most this much or this multiple of
-/// its body, which is charged. So only requests with many very small batches ever wait for that memory.
-const UNCHARGED_STATE_BYTES_MAX: usize = 16 << 10;
-const UNCHARGED_STATE_FACTOR: usize = 2;
+/// No valid partition of a request is smaller.
+const PARTITION_BYTES_MIN: usize = 32;
 /// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
 /// bytes can claim a thousand invalid records, and a request can hold many batches.
 const RECORD_ERRORS_MAX: usize = 2048;
@@ -169,26 +167,18 @@ impl Produce {
         }
     }
 
+    /// A request without memory for its state does not wait for it, because others may hold that for as long as a
+    /// follower hangs. It is the only one of its connection, and its charged body bounds its state unless its partitions
+    /// are empty.
     async fn prepare(&mut self, progress: &mut Progress) {
-        if self.state_memory.is_none() {
-            self.wait_for_state_memory().await;
-        }
-        self.verify(progress).await;
-    }
-
-    /// The state may wait for replicas, so it takes none of the shard's memory that heartbeats and commits need.
-    async fn wait_for_state_memory(&mut self) {
-        let shard = &self.call.connection.shard;
-        let bytes = state_bytes(&self.request);
-        let uncharged_max = UNCHARGED_STATE_FACTOR * self.request.body().len();
-        if bytes <= uncharged_max.max(UNCHARGED_STATE_BYTES_MAX) {
-            return;
-        }
-        if bytes <= shard.clients.limits.waiting_requests() {
-            self.state_memory = Some(shard.clients.waiting_requests.acquire(bytes).await);
-        } else {
+        let has_empty_partitions =
+            self.request.partitions.len() * PARTITION_BYTES_MIN > self.request.body().len();
+        if self.state_memory.is_none() && has_empty_partitions {
+            let shard = &self.call.connection.shard;
+            let bytes = state_bytes(&self.request);
             self.call.decoded = Some(Decoded::for_description(shard, bytes).await);
         }
+        self.verify(progress).await;
     }
 
     async fn resume(
