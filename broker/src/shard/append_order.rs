@@ -13,7 +13,6 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use runtime::clock;
-use storage::store::StoreFailed;
 
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
@@ -94,10 +93,7 @@ where
         let turn = order.turn.acquire(1).await;
         order.oldest_queued_at.set(Some(queued_at));
         runtime::tasks::yield_now().await;
-        // Ignore a storage failure here: the log reports it to the append.
-        for store in queued.0.disks.stores() {
-            let (Ok(()) | Err(StoreFailed)) = store.admit_all(room).await;
-        }
+        wait_for_directories(&queued.0, room).await;
         let durable = append(&queued.0);
         drop(turn);
         drop(queued);
@@ -111,11 +107,25 @@ where
     Box::pin(runtime::tasks::spawn_named(module_path!(), waiting))
 }
 
+/// Returns when all log directories have room at the same time. Followers may fill one during the wait for another.
+async fn wait_for_directories(shard: &Shard, room: u64) {
+    let stores = shard.disks.stores();
+    let tickets: Vec<_> = stores.map(|store| (store, store.ticket(room))).collect();
+    let first_full = || (tickets.iter()).find(|(store, ticket)| !store.is_due(*ticket));
+    while let Some((store, ticket)) = first_full() {
+        store.wait_until_due(*ticket).await;
+    }
+}
+
 /// Whether an append that needs this much `room` need not be queued.
 #[inline]
 pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
     let is_first = shard.append_order.queued.borrow().is_empty();
-    (is_first && shard.disks.stores().all(|store| store.admits(room)))
+    (is_first
+        && shard
+            .disks
+            .stores()
+            .all(|store| store.is_due(store.ticket(room))))
         || may_overtake(shard, source, room)
 }
 
@@ -128,7 +138,10 @@ fn may_overtake(shard: &Shard, source: Source, room: u64) -> bool {
     });
     room <= SMALL_ROOM_MAX
         && source.may_overtake(|other| queued.contains_key(&other), longest_wait)
-        && shard.disks.stores().all(|store| store.admits_small(room))
+        && shard
+            .disks
+            .stores()
+            .all(|store| store.is_due(store.overtaking_ticket(room)))
 }
 
 /// Blocks all appends until the returned guard is dropped.

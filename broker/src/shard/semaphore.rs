@@ -107,8 +107,8 @@ impl Turn<'_> {
             return Poll::Ready(());
         }
         if let Some(own) = self.ticket {
-            if let Some(entry) = waiters.iter_mut().find(|(ticket, _)| *ticket == own) {
-                entry.1 = waker.clone();
+            if let Some(position) = position_of(&waiters, own) {
+                waiters[position].1.clone_from(waker);
             }
         } else {
             let ticket = self.state.ticket_next.get();
@@ -125,11 +125,20 @@ impl Drop for Turn<'_> {
     fn drop(&mut self) {
         let Some(own) = self.ticket else { return };
         let mut waiters = self.state.waiters.borrow_mut();
-        waiters.retain(|(ticket, _)| *ticket != own);
+        if let Some(position) = position_of(&waiters, own) {
+            waiters.remove(position);
+        }
         if let Some((_, next)) = waiters.front() {
             next.wake_by_ref();
         }
     }
+}
+
+/// The waiters are sorted by their tickets.
+fn position_of(waiters: &VecDeque<(u64, Waker)>, ticket: u64) -> Option<usize> {
+    waiters
+        .binary_search_by_key(&ticket, |(ticket, _)| *ticket)
+        .ok()
 }
 
 /// Bytes taken from a [`Semaphore`], released on drop.

@@ -4,7 +4,7 @@ use crate::journal::space::DIRECT_BYTES_MIN;
 use crate::units::to_usize;
 
 /// A smaller append saves nothing, because its partial page and the file system's metadata are written too.
-pub(super) const MEDIUM_BYTES_MIN: u64 = 8 * 1024;
+pub(crate) const MEDIUM_BYTES_MIN: u64 = 8 * 1024;
 const CLASS_BYTES: u64 = 4 * 1024;
 /// An append is compared with about this much of the recent ones, because a commit may have only one.
 const RECENT_BYTES_MAX: u64 = 4 << 20;

@@ -1,18 +1,28 @@
-//! Paces the writes of all shards to one log directory by what its disk completes. Pure: the time is a parameter.
+//! Decides what all shards may write to one log directory, by what its disk completes. Pure: the time is a parameter.
 //!
-//! This file collects the completions and publishes the results. `policy` finds the limit, `direct` chooses between
-//! journal and segment, `background` leaves the disk to the producers, and `write_budget` is a configured limit.
+//! * Small journal commits and the metadata log begin at once.
+//! * All other writes together stay within a limit of bytes in flight (`queue_limit`). Shards take turns (`in_flight`),
+//!   and within a shard small writes pass large ones (`fair_queue`).
+//! * A commit without a small append waits until its shard's writes have begun, so that the next ones are larger.
+//! * Commits keep to a rate if operations are scarce, and all writes do if there is a budget (`operation_limit`).
+//!
+//! This file collects the completions and publishes the results. `policy` finds what the disk lacks, `direct` chooses
+//! between journal and segment, and `background` leaves the disk to the producers. A store waits in `store::writes`.
 
 mod background;
 mod direct;
+mod fair_queue;
+mod in_flight;
+mod operation_limit;
 mod policy;
+mod queue_limit;
 #[cfg(test)]
 mod tests;
 mod timeline;
-mod write_budget;
 
 use std::hash::Hasher as _;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -20,14 +30,20 @@ use std::time::Duration;
 use async_lock::Mutex;
 use siphasher::sip::SipHasher13;
 
-pub(crate) use self::direct::DirectWrites;
-pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
+pub(crate) use self::direct::{DirectWrites, MEDIUM_BYTES_MIN};
+pub(crate) use self::fair_queue::FairQueue;
+pub(crate) use self::in_flight::{Permit, Waiter};
+pub(crate) use self::operation_limit::{OPERATION_BYTES, operations_of};
 
 use self::background::BackgroundRate;
+use self::in_flight::InFlight;
+use self::operation_limit::OperationLimit;
 use self::policy::{Policy, Rates, Resource, Window};
-use self::timeline::{AtomicRate, CoveredTime, Timeline, nanos};
-use self::write_budget::WriteBudget;
+use self::queue_limit::{Interval, QueueLimit};
+use self::timeline::{AtomicRate, CoveredTime, Minimum, Timeline, nanos};
 
+/// How often the limit of bytes in flight changes.
+pub(crate) const INTERVAL: Duration = Duration::from_millis(50);
 /// Several periods of a throttle, which may work in steps of 100 ms.
 const WINDOW: Duration = Duration::from_millis(500);
 /// A write is slow if it takes this much longer than is to be expected from the fastest commit and from its size.
@@ -37,10 +53,12 @@ const SEGMENT_SLOW_BY: Duration = Duration::from_millis(20);
 const FASTEST_FACTOR: u64 = 3;
 /// A single write of any disk transfers 100 MB/s.
 const NANOS_PER_BYTE: u64 = 10;
-/// Writes for this much of the disk's time may begin at once, so that a commit on an idle disk does not wait.
-const BURST: Duration = Duration::from_millis(5);
-/// This bounds the harm of a limit that is too low.
+/// The longest that a commit waits in order to grow.
 pub(crate) const COMMIT_WAIT_MAX: Duration = Duration::from_millis(50);
+/// A commit of this size takes its turn among the other shards' writes.
+pub(crate) const LARGE_COMMIT_BYTES_MIN: u64 = 64 * 1024;
+/// A write counts as this many bytes more, so that the limit also bounds the number of small ones.
+pub(crate) const WRITE_OVERHEAD_BYTES: u64 = 16 * 1024;
 
 /// A completed write of a journal or a segment.
 #[derive(Debug, Clone, Copy)]
@@ -66,29 +84,39 @@ pub struct PacingStatus {
 }
 
 /// What the shards and the background threads share about one log directory.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct DiskPacer {
-    budget: Option<WriteBudget>,
+    pub(crate) in_flight: Arc<InFlight>,
+    pub(crate) operations: OperationLimit,
     random_seed: Option<u64>,
-    /// Only tried, by a thread that finds the window over.
-    rules: Mutex<(Policy, BackgroundRate)>,
-    seen: Seen,
-    /// By [`Resource`]. At most one is set.
-    limits: [AtomicRate; 2],
-    /// By [`Resource`]: the pace of commits, and the time that writes have taken at that pace.
-    paces: [(AtomicRate, Timeline); 2],
-    /// By [`Resource`]: the total length of the saturated windows.
-    shortage_nanos: [AtomicU64; 2],
-    direct_share: AtomicRate,
-    background_rate: AtomicRate,
+    /// Only tried, by a thread that finds the interval over.
+    rules: Mutex<Rules>,
+    interval: IntervalCounters,
+    window: WindowCounters,
+    found: Findings,
     background: Timeline,
     background_bytes: AtomicU64,
 }
 
-/// The counters of the current window.
 #[derive(Debug, Default)]
-struct Seen {
+struct Rules {
+    queue_limit: QueueLimit,
+    policy: Policy,
+    background: BackgroundRate,
+    window_begin: Duration,
+    completed_bytes_before: u64,
+}
+
+#[derive(Debug, Default)]
+struct IntervalCounters {
     begin_nanos: AtomicU64,
+    fast_commit_nanos: AtomicU64,
+    slow_commit_nanos: AtomicU64,
+    fastest_commit: Minimum,
+}
+
+#[derive(Debug, Default)]
+struct WindowCounters {
     bytes: AtomicU64,
     operations: AtomicU64,
     background_bytes: AtomicU64,
@@ -96,17 +124,47 @@ struct Seen {
     has_producers: AtomicBool,
     slow: CoveredTime,
     paced: CoveredTime,
-    /// Of all windows; 0 before the first commit.
-    fastest_commit_nanos: AtomicU64,
+}
+
+/// The results of the rules.
+#[derive(Debug, Default)]
+struct Findings {
+    /// Since startup.
+    fastest_commit: Minimum,
+    fast_latency_nanos: AtomicU64,
+    /// By [`Resource`]. At most one is set.
+    limits: [AtomicRate; 2],
+    /// By [`Resource`]: the total length of the saturated windows.
+    shortage_nanos: [AtomicU64; 2],
+    is_scarce: AtomicBool,
+    direct_share: AtomicRate,
+    background_rate: AtomicRate,
+}
+
+impl Default for DiskPacer {
+    fn default() -> Self {
+        Self::new(None)
+    }
 }
 
 impl DiskPacer {
-    /// `writes_per_second` replaces the pace that would be found.
+    /// `writes_per_second` replaces the limit of operations that would be found.
     #[must_use]
     pub fn new(writes_per_second: Option<NonZeroU32>) -> Self {
+        let rules = Rules::default();
         Self {
-            budget: writes_per_second.map(WriteBudget::new),
-            ..Self::default()
+            in_flight: InFlight::new(rules.queue_limit.bytes()),
+            operations: OperationLimit::new(writes_per_second),
+            random_seed: None,
+            interval: IntervalCounters::default(),
+            window: WindowCounters::default(),
+            found: Findings {
+                fast_latency_nanos: nanos(rules.queue_limit.fast_latency()).into(),
+                ..Findings::default()
+            },
+            rules: Mutex::new(rules),
+            background: Timeline::default(),
+            background_bytes: AtomicU64::new(0),
         }
     }
 
@@ -119,20 +177,15 @@ impl DiskPacer {
         }
     }
 
-    /// The rate per second at which the disk was last saturated, if this resource was the scarce one.
-    fn limit(&self, resource: Resource) -> Option<f64> {
-        self.limits[resource as usize].get()
-    }
-
     /// For the commits of one store.
     pub(crate) fn direct_writes(&self) -> DirectWrites {
-        DirectWrites::new(self.random_seed.map_or(direct::MEDIUM_BYTES_MIN, |_| 1))
+        DirectWrites::new(self.random_seed.map_or(MEDIUM_BYTES_MIN, |_| 1))
     }
 
     /// The share of the appends of medium size that bypass the journal.
     pub(crate) fn direct_share(&self, now: Duration) -> f64 {
         let Some(seed) = self.random_seed else {
-            return self.direct_share.get().unwrap_or(0.0);
+            return self.found.direct_share.get().unwrap_or(0.0);
         };
         let random = SipHasher13::new_with_keys(seed, nanos(now)).finish();
         (random % 3) as f64 / 2.0
@@ -140,99 +193,84 @@ impl DiskPacer {
 
     /// Whether the disk has been saturated in the last seconds, or would be without direct writes.
     pub(crate) fn is_scarce(&self) -> bool {
-        self.paces.iter().any(|(pace, _)| pace.get().is_some()) || self.direct_share.get().is_some()
+        self.found.is_scarce.load(Relaxed)
     }
 
-    pub(crate) fn budget(&self) -> Option<&WriteBudget> {
-        self.budget.as_ref()
+    /// A larger write is divided, so that a commit never queues behind all of it.
+    pub(crate) fn piece_bytes(&self) -> u64 {
+        let operations = self.in_flight.limit() / 2 / OPERATION_BYTES;
+        operations.max(1) * OPERATION_BYTES
     }
 
-    /// Accounts for a write that begins. Later commits wait for it.
-    pub(crate) fn submitted(&self, bytes: u64, now: Duration) {
-        for ((pace, timeline), amount) in self.paces.iter().zip([bytes, operations_of(bytes)]) {
-            if let Some(per_second) = pace.get().filter(|_| self.budget.is_none()) {
-                let time = Duration::from_secs_f64(amount as f64 / per_second);
-                timeline.reserve(time, now, now + BURST + COMMIT_WAIT_MAX);
-            }
-        }
-    }
-
-    /// When a commit that is ready now should begin. It waits only if both rates are exceeded, because a pace for one
-    /// alone would make that one look scarce.
-    pub(crate) fn next_commit(&self) -> Duration {
-        let paced = self.paces.iter().filter(|(pace, _)| pace.get().is_some());
-        let free_from = paced.map(|(_, timeline)| timeline.free_from()).min();
-        free_from.unwrap_or_default().saturating_sub(BURST)
-    }
-
-    /// When a large segment write should begin. It leaves half of a burst to the commits.
-    pub(crate) fn next_large_write(&self) -> Duration {
-        self.next_commit() + BURST / 2
-    }
-
-    /// Records a wait for [`Self::next_commit`].
+    /// Records the wait of a commit for the limit of operations that was found.
     pub(crate) fn commit_waited(&self, begin: Duration, end: Duration) {
-        self.seen.paced.add(begin, end);
+        self.window.paced.add(begin, end);
     }
 
     /// Records a wait for the write budget, which counts as if the disk had that limit.
     pub(crate) fn budget_waited(&self, begin: Duration, end: Duration) {
-        self.seen.slow.add(begin, end);
+        self.window.slow.add(begin, end);
     }
 
-    /// Records the wait of a segment write behind the other writes of its store.
+    /// Records the wait of a write or a commit behind other writes.
     pub(crate) fn queue_waited(&self, begin: Duration, end: Duration) {
         if end > begin + COMMIT_SLOW_BY {
-            self.seen.slow.add(begin, end);
+            self.window.slow.add(begin, end);
         }
-    }
-
-    pub(crate) fn fastest_commit(&self) -> Duration {
-        Duration::from_nanos(self.seen.fastest_commit_nanos.load(Relaxed))
     }
 
     pub(crate) fn completed(&self, write: Completion) {
-        let seen = &self.seen;
         let latency = nanos(write.end - write.begin);
-        let mut fastest = seen.fastest_commit_nanos.load(Relaxed);
-        if write.is_commit && (fastest == 0 || latency < fastest) {
-            fastest = latency;
-            seen.fastest_commit_nanos.store(fastest, Relaxed);
-        }
+        let waited = latency.saturating_sub(NANOS_PER_BYTE * write.bytes);
         let slow_by = if write.is_commit {
+            self.commit_completed(latency, waited);
             COMMIT_SLOW_BY
         } else {
             SEGMENT_SLOW_BY
         };
-        if latency > FASTEST_FACTOR * fastest + NANOS_PER_BYTE * write.bytes + nanos(slow_by) {
-            seen.slow.add(write.begin, write.end);
+        let fastest = self.found.fastest_commit.get().unwrap_or(0);
+        if waited > FASTEST_FACTOR * fastest + nanos(slow_by) {
+            self.window.slow.add(write.begin, write.end);
         }
-        seen.bytes.fetch_add(write.bytes, Relaxed);
-        seen.operations
-            .fetch_add(operations_of(write.bytes), Relaxed);
+        self.window.bytes.fetch_add(write.bytes, Relaxed);
+        (self.window.operations).fetch_add(operations_of(write.bytes), Relaxed);
         self.advance(write.end);
+    }
+
+    /// `waited` is the latency without the transfer of the commit's own bytes.
+    fn commit_completed(&self, latency: u64, waited: u64) {
+        self.found.fastest_commit.add(latency);
+        self.interval.fastest_commit.add(latency);
+        let time = if waited <= self.found.fast_latency_nanos.load(Relaxed) {
+            &self.interval.fast_commit_nanos
+        } else {
+            &self.interval.slow_commit_nanos
+        };
+        time.fetch_add(latency, Relaxed);
     }
 
     /// Records an append for which a producer waits, and the background work that it will cause.
     pub(crate) fn note_producer(&self, background_bytes: u64) {
         if background_bytes > 0 {
-            self.seen
+            self.window
                 .expected_background_bytes
                 .fetch_add(background_bytes, Relaxed);
         }
-        if !self.seen.has_producers.load(Relaxed) {
-            self.seen.has_producers.store(true, Relaxed);
+        if !self.window.has_producers.load(Relaxed) {
+            self.window.has_producers.store(true, Relaxed);
         }
     }
 
     /// The bytes per second that background work may read and write. Without producers it has no limit.
     pub fn background_rate(&self) -> Option<f64> {
-        self.background_rate.get()
+        self.found.background_rate.get()
     }
 
     /// Accounts for bytes that background work reads or writes, and returns when it may continue.
     pub fn reserve_background(&self, bytes: usize, now: Duration) -> Duration {
-        self.seen.background_bytes.fetch_add(bytes as u64, Relaxed);
+        self.window
+            .background_bytes
+            .fetch_add(bytes as u64, Relaxed);
         self.background_bytes.fetch_add(bytes as u64, Relaxed);
         self.advance(now);
         self.background_rate().map_or(now, |rate| {
@@ -243,12 +281,13 @@ impl DiskPacer {
 
     pub fn status(&self) -> PacingStatus {
         let short_of = |resource: Resource| {
-            Duration::from_nanos(self.shortage_nanos[resource as usize].load(Relaxed))
+            Duration::from_nanos(self.found.shortage_nanos[resource as usize].load(Relaxed))
         };
+        let limit_of = |resource: Resource| self.found.limits[resource as usize].get();
         PacingStatus {
-            bytes_limit: self.limit(Resource::Bandwidth),
-            operations_limit: self.limit(Resource::Operations),
-            direct_share: self.direct_share.get().unwrap_or(0.0),
+            bytes_limit: limit_of(Resource::Bandwidth),
+            operations_limit: limit_of(Resource::Operations),
+            direct_share: self.found.direct_share.get().unwrap_or(0.0),
             background_rate: self.background_rate(),
             background_bytes: self.background_bytes.load(Relaxed),
             short_of_bandwidth: short_of(Resource::Bandwidth),
@@ -256,18 +295,45 @@ impl DiskPacer {
         }
     }
 
-    /// Applies the rules if the window is over.
+    /// Applies the rules if the interval is over.
     pub(crate) fn advance(&self, now: Duration) {
-        let seen = &self.seen;
-        let elapsed = || now.saturating_sub(Duration::from_nanos(seen.begin_nanos.load(Relaxed)));
-        if elapsed() < WINDOW {
+        let begin = &self.interval.begin_nanos;
+        let elapsed = || now.saturating_sub(Duration::from_nanos(begin.load(Relaxed)));
+        if elapsed() < INTERVAL {
             return;
         }
-        let Some(mut rules) = self.rules.try_lock().filter(|_| elapsed() >= WINDOW) else {
+        let Some(mut rules) = self.rules.try_lock().filter(|_| elapsed() >= INTERVAL) else {
             return;
         };
-        let time = elapsed();
-        seen.begin_nanos.store(nanos(now), Relaxed);
+        let interval_time = elapsed();
+        begin.store(nanos(now), Relaxed);
+        self.end_interval(&mut rules, interval_time);
+        let window_time = now.saturating_sub(rules.window_begin);
+        if window_time >= WINDOW {
+            rules.window_begin = now;
+            self.end_window(&mut rules, window_time);
+        }
+    }
+
+    fn end_interval(&self, rules: &mut Rules, time: Duration) {
+        let completed = self.in_flight.completed_bytes();
+        let bytes = completed - std::mem::replace(&mut rules.completed_bytes_before, completed);
+        let take_time = |nanos: &AtomicU64| Duration::from_nanos(nanos.swap(0, Relaxed));
+        let limit = &mut rules.queue_limit;
+        limit.update(Interval {
+            bytes_per_second: bytes as f64 / time.as_secs_f64(),
+            was_used: self.in_flight.take_was_used(),
+            fast_time: take_time(&self.interval.fast_commit_nanos),
+            slow_time: take_time(&self.interval.slow_commit_nanos),
+            fastest_commit: (self.interval.fastest_commit.take()).map(Duration::from_nanos),
+        });
+        (self.found.fast_latency_nanos).store(nanos(limit.fast_latency()), Relaxed);
+        self.in_flight.set_limit(limit.bytes());
+    }
+
+    fn end_window(&self, rules: &mut Rules, time: Duration) {
+        let seen = &self.window;
+        let found = &self.found;
         let take_rate = |count: &AtomicU64| count.swap(0, Relaxed) as f64 / time.as_secs_f64();
         let window = Window {
             rates: Rates {
@@ -277,21 +343,23 @@ impl DiskPacer {
             slow: seen.slow.take().div_duration_f64(time),
             paced: seen.paced.take().div_duration_f64(time),
         };
-        let (policy, background) = &mut *rules;
+        let policy = &mut rules.policy;
         policy.update(window);
         if let Some(resource) = policy.shortage() {
-            self.shortage_nanos[resource as usize].fetch_add(nanos(time), Relaxed);
+            found.shortage_nanos[resource as usize].fetch_add(nanos(time), Relaxed);
         }
         for resource in [Resource::Bandwidth, Resource::Operations] {
             let limit = policy.limit().filter(|limit| limit.resource == resource);
-            self.limits[resource as usize].set(limit.map(|limit| limit.rates.of(resource)));
-            self.paces[resource as usize].0.set(policy.pace(resource));
+            found.limits[resource as usize].set(limit.map(|limit| limit.rates.of(resource)));
         }
-        self.direct_share.set(Some(policy.direct_share()));
+        self.operations.set_found(policy.pace());
+        found.direct_share.set(Some(policy.direct_share()));
+        let is_scarce = policy.was_saturated() || policy.direct_share() > 0.0;
+        found.is_scarce.store(is_scarce, Relaxed);
         let used = take_rate(&seen.background_bytes);
         let expected = take_rate(&seen.expected_background_bytes);
         let has_producers = seen.has_producers.swap(false, Relaxed);
-        self.background_rate
-            .set(has_producers.then(|| background.update(window, used, expected)));
+        let rate = has_producers.then(|| rules.background.update(window, used, expected));
+        found.background_rate.set(rate);
     }
 }

@@ -1,11 +1,12 @@
 //! Finds out whether a disk is short of bandwidth or of operations, and how much it has. Pure.
 //!
 //! An append that goes directly to its segment saves bytes and costs an operation. While the disk is saturated, the share
-//! of such appends changes in every window, and bandwidth is the scarce resource if its rate then stays level. So the share
-//! settles where both are used up, or at either end of its range, and follows a limit that changes.
+//! of such appends moves away from the resource that is nearer to the highest rate that the disk has reached. If both are
+//! equally near, it rises, except that a lower one is tried now and then. So it settles where both are used up, or at
+//! either end of its range. A pause, or another replica that is slower, lowers both rates alike and does not mislead it.
 //!
-//! Commits are paced a little above the rate that the disk has reached. The backlog then waits in the shards, where it
-//! makes writes larger, and the disk still shows whether it can do more.
+//! If small writes use up the operations, commits are paced a little above the rate that the disk has reached. The backlog then waits
+//! in the shards, where it makes writes larger, and the disk still shows whether it can do more.
 
 use std::collections::VecDeque;
 
@@ -28,20 +29,20 @@ const HEADROOM_GROWTH: f64 = 1.4;
 const HEADROOM_MAX: f64 = 3.0;
 /// From a share of 0. The step grows with the share, to three times this.
 const SHARE_STEP: f64 = 0.03;
+/// After this many steps in one direction, the next ones are twice as large.
+const STEPS_BEFORE_FAST: u32 = 4;
 /// How long the share stays at 1 before a lower one is tried.
 const WINDOWS_AT_TOP: u32 = 12;
 /// Smaller writes are mostly padding, so it is their number that has to fall.
 const WRITE_BYTES_MIN: f64 = 8192.0;
-/// A window whose operations for each byte have changed by less than this part shows nothing.
-const MIXTURE_CHANGE_MIN: f64 = 0.05;
-/// Operations are scarce if 1 % more of them for each byte cost more than this many percent of the bytes. Direct writes
-/// save about as much, and more when they are most of the operations.
-const BYTES_LOSS_MAX: f64 = 0.15;
-const BYTES_LOSS_BY_SHARE: f64 = 0.55;
-/// A pause of the disk must not outweigh the following windows.
-const VOTE_MAX: f64 = 0.1;
-/// The weight of earlier windows in the choice of the scarce resource.
-const EVIDENCE_KEPT: f64 = 0.4;
+/// With larger writes the limit of bytes in flight makes commits rare enough.
+const PACED_WRITE_BYTES_MAX: f64 = 32768.0;
+/// A resource is the scarce one if its utilization is this multiple of the other's. For operations it is higher, because
+/// direct writes make up for about that much of the bandwidth.
+const OPERATIONS_SCARCE_FROM: f64 = 1.1;
+const BANDWIDTH_SCARCE_FROM: f64 = 1.03;
+/// The disk has become slower if no rate has reached this part of its peak in the kept windows.
+const PEAK_KEPT_FROM: f64 = 0.85;
 /// The share of direct writes rises while more of the bandwidth is in use, so that bursts have room.
 const UTILIZATION_HIGH: f64 = 0.75;
 /// Below this, writing everything twice would fit. The journal is faster and takes less CPU time.
@@ -68,6 +69,11 @@ impl Rates {
         self.bytes < WRITE_BYTES_MIN * self.operations
     }
 
+    /// The utilization of the resource that is nearer to its peak.
+    fn utilization(self, peak: Self) -> f64 {
+        (self.bytes / peak.bytes).max(self.operations / peak.operations)
+    }
+
     pub(super) fn of(self, resource: Resource) -> f64 {
         match resource {
             Resource::Bandwidth => self.bytes,
@@ -80,7 +86,7 @@ impl Rates {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Window {
     pub(super) rates: Rates,
-    /// The part of the time during which a slow write was in flight.
+    /// The part of the time during which a write was slow, or waited long for its turn.
     pub(super) slow: f64,
     /// The part of the time during which a commit waited for its pace.
     pub(super) paced: f64,
@@ -97,12 +103,15 @@ pub(super) struct Limit {
 pub(super) struct Policy {
     /// The latest windows, if they were saturated.
     saturated: VecDeque<Rates>,
-    /// Positive if more operations have cost few bytes.
-    evidence: f64,
+    /// The highest rates of the saturated disk.
+    peak: Rates,
     limit: Option<Limit>,
     headroom: f64,
     share: f64,
-    last_step: f64,
+    /// The share falls until bandwidth is the scarce resource.
+    tries_lower_share: bool,
+    /// The number of consecutive steps up, or of those down if it is negative.
+    steps: i32,
     windows_at_top: u32,
 }
 
@@ -117,11 +126,18 @@ impl Policy {
         limit.map(|limit| limit.resource)
     }
 
-    /// The rate of a resource at which commits are paced.
-    pub(super) fn pace(&self, resource: Resource) -> Option<f64> {
-        let rates = self.limit.filter(|_| self.headroom < HEADROOM_MAX)?.rates;
-        let is_paced = resource == Resource::Operations || !rates.has_small_writes();
-        is_paced.then(|| rates.of(resource) * self.headroom)
+    /// Whether the disk has been saturated in the last seconds.
+    pub(super) fn was_saturated(&self) -> bool {
+        self.limit.is_some() && self.headroom < HEADROOM_MAX
+    }
+
+    /// The operations per second at which commits are paced.
+    pub(super) fn pace(&self) -> Option<f64> {
+        let limit = self.limit.filter(|_| self.was_saturated())?;
+        let Limit { resource, rates } = limit;
+        let is_paced = resource == Resource::Operations
+            && rates.bytes < PACED_WRITE_BYTES_MAX * rates.operations;
+        is_paced.then_some(rates.operations * self.headroom)
     }
 
     /// The share of the appends of medium size that are written directly to their segments.
@@ -153,33 +169,46 @@ impl Policy {
         self.saturated.push_back(rates);
         // One window alone may be a pause of the disk.
         let Some(before) = before else { return };
-        self.weigh(before, rates);
-        let resource = if self.evidence < 0.0 || rates.has_small_writes() {
-            Resource::Operations
-        } else {
-            Resource::Bandwidth
-        };
-        let rates = Rates {
-            bytes: self.median(Resource::Bandwidth),
-            operations: self.median(Resource::Operations),
-        };
-        self.limit = Some(Limit { resource, rates });
-        self.step_share(resource);
+        let scarce = self.scarce_resource(rates);
+        self.update_peak(before, rates);
+        let known = self.limit.map(|limit| limit.resource);
+        self.limit = Some(Limit {
+            resource: scarce.or(known).unwrap_or(Resource::Bandwidth),
+            rates: Rates {
+                bytes: self.median(Resource::Bandwidth),
+                operations: self.median(Resource::Operations),
+            },
+        });
+        self.step_share(scarce);
     }
 
-    /// Compares the change of the bytes with the change of the operations for each byte. Noise that affects both alike
-    /// cancels out over several windows.
-    fn weigh(&mut self, before: Rates, rates: Rates) {
-        let change = |resource| rates.of(resource).ln_1p() - before.of(resource).ln_1p();
-        let bytes = change(Resource::Bandwidth);
-        let mixture = change(Resource::Operations) - bytes;
-        // Checkpoints change the mixture too, and their syncs would make operations look scarce.
-        let follows_share = mixture * self.last_step > 0.0;
-        if follows_share && mixture.abs() >= MIXTURE_CHANGE_MIN {
-            let vote = bytes * mixture.signum()
-                + (BYTES_LOSS_MAX + BYTES_LOSS_BY_SHARE * self.share) * mixture.abs();
-            self.evidence = EVIDENCE_KEPT * self.evidence + vote.clamp(-VOTE_MAX, VOTE_MAX);
+    /// A peak must last for two windows, because a burst or a late completion raises one.
+    fn update_peak(&mut self, before: Rates, rates: Rates) {
+        let peak = &mut self.peak;
+        peak.bytes = peak.bytes.max(rates.bytes.min(before.bytes));
+        peak.operations = peak.operations.max(rates.operations.min(before.operations));
+        let utilizations = self.saturated.iter().map(|rates| rates.utilization(*peak));
+        let highest = utilizations.fold(0.0, f64::max);
+        if self.saturated.len() == WINDOWS_KEPT && highest < PEAK_KEPT_FROM {
+            peak.bytes *= highest;
+            peak.operations *= highest;
+            self.tries_lower_share = true;
         }
+    }
+
+    /// Returns `None` if both are about equally near to their peaks.
+    fn scarce_resource(&self, rates: Rates) -> Option<Resource> {
+        let bytes = rates.bytes / self.peak.bytes;
+        let operations = rates.operations / self.peak.operations;
+        let has_gained_bytes =
+            self.steps < 0 && bytes > BANDWIDTH_SCARCE_FROM * operations.max(1.0);
+        let has_new_operations = operations > OPERATIONS_SCARCE_FROM;
+        let has_lost_bytes =
+            !has_new_operations && operations.min(1.0) > OPERATIONS_SCARCE_FROM * bytes;
+        if rates.has_small_writes() || has_gained_bytes || has_lost_bytes {
+            return Some(Resource::Operations);
+        }
+        (bytes.min(1.0) > BANDWIDTH_SCARCE_FROM * operations).then_some(Resource::Bandwidth)
     }
 
     fn median(&self, resource: Resource) -> f64 {
@@ -193,18 +222,25 @@ impl Policy {
     }
 
     /// The share does not stay at either end of its range, or a changed limit would go unnoticed.
-    fn step_share(&mut self, scarce: Resource) {
+    fn step_share(&mut self, scarce: Option<Resource>) {
         self.windows_at_top = if self.share < 1.0 {
             0
         } else {
             self.windows_at_top + 1
         };
-        let step = self.step();
-        let falls = scarce == Resource::Operations || self.windows_at_top > WINDOWS_AT_TOP;
-        if falls && self.share <= 0.0 {
-            self.evidence = 0.0;
+        if scarce == Some(Resource::Bandwidth) || self.share <= 0.0 {
+            self.tries_lower_share = false;
         }
-        self.change_share(if falls { -step } else { step });
+        self.tries_lower_share |= self.windows_at_top > WINDOWS_AT_TOP;
+        let falls = self.tries_lower_share || scarce == Some(Resource::Operations);
+        self.steps = if falls {
+            self.steps.min(0).saturating_sub(1)
+        } else {
+            self.steps.max(0).saturating_add(1)
+        };
+        let is_fast = self.steps.unsigned_abs() > STEPS_BEFORE_FAST;
+        let steps = self.steps.signum() * if is_fast { 2 } else { 1 };
+        self.change_share(f64::from(steps) * self.step());
     }
 
     fn on_unsaturated(&mut self, rates: Rates) {
@@ -226,8 +262,6 @@ impl Policy {
     }
 
     fn change_share(&mut self, step: f64) {
-        let before = self.share;
-        self.share = (before + step).clamp(0.0, 1.0);
-        self.last_step = self.share - before;
+        self.share = (self.share + step).clamp(0.0, 1.0);
     }
 }

@@ -52,6 +52,32 @@ impl CoveredTime {
     }
 }
 
+/// The lowest of some numbers.
+#[derive(Debug)]
+pub(super) struct Minimum(AtomicU64);
+
+impl Default for Minimum {
+    fn default() -> Self {
+        Self(u64::MAX.into())
+    }
+}
+
+impl Minimum {
+    pub(super) fn add(&self, value: u64) {
+        if value < self.0.load(Relaxed) {
+            self.0.fetch_min(value, Relaxed);
+        }
+    }
+
+    pub(super) fn get(&self) -> Option<u64> {
+        Some(self.0.load(Relaxed)).filter(|value| *value < u64::MAX)
+    }
+
+    pub(super) fn take(&self) -> Option<u64> {
+        Some(self.0.swap(u64::MAX, Relaxed)).filter(|value| *value < u64::MAX)
+    }
+}
+
 /// A positive number, or none.
 #[derive(Debug, Default)]
 pub(super) struct AtomicRate(AtomicU64);

@@ -102,7 +102,7 @@ impl Store {
         let unfinished = for_each(logs.clone(), move |log, writes| {
             let turns = Rc::clone(&turns);
             async move {
-                let _turn = take_turn(&turns, || log.store().is_at_write_limit()).await;
+                let _turn = take_turn(&turns, || log.store().writes.is_at_budget()).await;
                 log.checkpoint(&writes).await
             }
         })
@@ -233,7 +233,7 @@ impl Store {
     }
 
     async fn release(&self, mark: JournalMark) -> io::Result<()> {
-        self.count_writes(1);
+        self.writes.count(1);
         if let Err(error) = self.journal.release(mark).await {
             if is_full(&error) {
                 // The older superblock stays valid, so the journal merely keeps more than it needs.

@@ -4,8 +4,8 @@
 //!
 //! The path of an append to its acknowledgement:
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
-//! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for the pace of
-//!    the disk (`writes`).
+//! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for a busy
+//!    disk (`writes`).
 //! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); those that `pacing`
 //!    chooses go straight to the segment, and the journal has only their last, partial page.
 //! 4. `Store::write_commit` writes the journal, durably.
@@ -24,7 +24,7 @@ use super::{Events, Purpose, Store, pace};
 use crate::journal::space::entry_bytes;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
-use crate::pacing::operations_of;
+use crate::pacing::COMMIT_WAIT_MAX;
 use runtime::clock;
 use runtime::tasks;
 
@@ -52,10 +52,10 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
         };
         store.wait_for_more_appends().await;
         // A full commit would not grow by waiting.
-        if !store.was_commit_full.get() {
-            store.wait_for_pace().await;
+        if store.writes.is_busy() && !store.was_commit_full.get() {
+            Box::pin(store.wait_for_disk()).await;
         }
-        store.wait_to_write(1).await;
+        store.writes.wait_for_operations(1).await;
         let taken = store.pace.borrow_mut().take();
         store.commit().await;
         store.pace.borrow_mut().committed(taken, clock::monotonic());
@@ -73,18 +73,21 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
         let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
             return;
         };
-        if !store.has_spare_writes() && !store.journal.needs_prewrite_soon() {
+        let has_spare_writes = store.pacer().operations.is_unused(clock::monotonic());
+        if !has_spare_writes && !store.journal.needs_prewrite_soon() {
             tasks::sleep(POSTPONE_BY).await;
             continue;
         }
-        store.wait_to_write(operations_of(PREWRITE_BYTES_MAX)).await;
+        let permit = store.writes.turn(0, PREWRITE_BYTES_MAX).await;
         if store.stopping.get() || store.failed.get() {
             continue;
         }
         let Some((bytes, zeros)) = store.journal.prewrite() else {
             continue;
         };
-        match store.timed_write(Purpose::Zeros, bytes, zeros).await {
+        let written = store.writes.timed(Purpose::Zeros, bytes, zeros).await;
+        drop(permit);
+        match written {
             // Pages that were not prewritten are allocated by their commit.
             Err(error) if is_full(&error) => tasks::sleep(RETRY_AFTER).await,
             Err(error) => store.fail(&format!("journal: {error}")),
@@ -100,8 +103,8 @@ impl Store {
         self.list_for_commit(log, listed);
         let pending = self.pending_bytes.get() + entry_bytes(growth.end);
         self.pending_bytes.set(pending - entry_bytes(growth.start));
-        self.add_to_backlog(growth.end - growth.start);
-        self.pace.borrow_mut().appended();
+        self.backlog.add(growth.end - growth.start);
+        self.pace.borrow_mut().appended(growth.end - growth.start);
         if self.is_commit_due() {
             self.events.commit.notify();
         }
@@ -130,6 +133,19 @@ impl Store {
             let (Ok(()) | Err(tasks::Elapsed)) = tasks::until(waits_until, more).await;
             tasks::turn_end().await;
         }
+    }
+
+    /// Lets the appends grow until the store's earlier writes have begun, unless a small one is pending.
+    async fn wait_for_disk(&self) {
+        let is_due = || self.writes.is_urgent() || !self.pace.borrow().waits_for_disk();
+        if is_due() {
+            return;
+        }
+        self.pace.borrow_mut().expect_no_more();
+        let begin = clock::monotonic();
+        let ready = future::or(self.events.commit.until(is_due), self.writes.drained());
+        let (Ok(()) | Err(tasks::Elapsed)) = tasks::until(begin + COMMIT_WAIT_MAX, ready).await;
+        self.writes.counts.borrow_mut().pace_wait += clock::monotonic() - begin;
     }
 
     /// Lists a log for the next commit and the next checkpoint.
@@ -168,15 +184,9 @@ impl Store {
             covered,
             notes_count,
         } = gathered;
-        // The first operation was counted before the size was known.
-        self.count_writes(operations_of(commit.bytes()) - 1);
         match self.write_commit(&commit).await {
             Ok(()) => {
                 self.notes_written(notes_count);
-                self.allowance.borrow_mut().committed(commit.bytes());
-                if !self.to_flush.borrow().is_empty() {
-                    self.events.flush.notify();
-                }
                 for (log, commits) in covered {
                     log.committed(commits);
                 }
@@ -224,10 +234,7 @@ impl Store {
     async fn write_commit(&self, commit: &AllocatedCommit) -> io::Result<()> {
         loop {
             let write = self.journal.write(commit);
-            match self
-                .timed_write(Purpose::Journal, commit.bytes(), write)
-                .await
-            {
+            match self.writes.commit(commit.bytes(), write).await {
                 Err(error) if is_full(&error) => self.wait_for_space().await?,
                 written => return written,
             }

@@ -52,10 +52,10 @@ impl Store {
         listed: &mut QueuedFor,
         growth: Range<u64>,
     ) {
-        if listed.pending || (growth.end >= WRITE_BYTES && !self.write_queues.is_full()) {
+        if listed.pending || (growth.end >= WRITE_BYTES && !self.writes.is_busy()) {
             return self.appended(log, listed, growth);
         }
-        self.add_to_backlog(growth.end - growth.start);
+        self.backlog.add(growth.end - growth.start);
         self.set_deferred(listed, growth.end);
         self.list_for_checkpoint(log, listed);
         let mut logs = self.deferred.logs.borrow_mut();
@@ -85,16 +85,16 @@ impl Store {
 
     /// Whether appends would soon wait for memory or for the journal.
     fn defers_too_much(&self) -> bool {
-        self.deferred.bytes.get() > self.backlog_bytes_max() / 2
+        self.deferred.bytes.get() > self.backlog.bytes_max / 2
             || self.deferred.journal_bytes.get() > self.journal.admitted_bytes_max()
     }
 
     /// Commits no more than the disk takes next. So on a saturated disk the other logs grow, and durable ones do not queue
     /// behind them all.
     async fn commit_due_logs(&self) {
-        self.write_queues.drained().await;
+        self.writes.drained().await;
         let (now, bytes_before) = (clock::monotonic(), self.deferred.bytes.get());
-        while bytes_before - self.deferred.bytes.get() < self.write_queues.bytes_max() {
+        while bytes_before - self.deferred.bytes.get() < self.pacer().in_flight.limit() {
             let is_due = |(due, _): &mut (Duration, _)| *due <= now || self.defers_too_much();
             let Some((_, log)) = self.deferred.logs.borrow_mut().pop_front_if(is_due) else {
                 break;

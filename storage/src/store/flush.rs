@@ -1,5 +1,5 @@
 //! Flushes whole pages from the tails to the segments, one large write at a time and as late as
-//! possible. It does not sync; checkpoints do. Shell; `allowance` limits the rate.
+//! possible. It does not sync; checkpoints do. Shell.
 
 use std::rc::{Rc, Weak};
 
@@ -9,10 +9,7 @@ use crate::log::Log;
 /// Runs flushes until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     loop {
-        let wanted = |store: &Store| {
-            let work = !store.to_flush.borrow().is_empty() && store.allowance.borrow().is_left();
-            store.stopping.get() || work
-        };
+        let wanted = |store: &Store| store.stopping.get() || !store.to_flush.borrow().is_empty();
         events
             .flush
             .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
@@ -41,8 +38,6 @@ impl Store {
         let Some((segment_base, write)) = log.take_flush() else {
             return;
         };
-        let bytes = write.range.end - write.range.start;
-        self.allowance.borrow_mut().take(bytes);
         if log.write_pages(segment_base, &write, Purpose::Flush).await {
             // The log may have more pages by now.
             self.list_for_flush(log);

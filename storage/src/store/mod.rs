@@ -2,8 +2,8 @@
 //! commit, flush and checkpoint. Shell.
 
 mod accounting;
-mod allowance;
 mod backlog;
+mod backpressure;
 mod checkpoint;
 mod commit;
 mod deferred;
@@ -24,7 +24,7 @@ mod removal;
 mod set_aside;
 mod space;
 mod tail_limit;
-mod write_queue;
+mod write_counts;
 mod writes;
 
 use std::cell::{Cell, RefCell};
@@ -40,15 +40,15 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
+pub use self::backpressure::AppendTicket;
 pub(crate) use self::directory_locks::DirectoryGuard;
 pub use self::directory_locks::DirectoryLocks;
 pub use self::inventory::InventoryChanges;
 pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::{SetAside, StoredLog};
-pub use self::writes::{Purpose, WriteCounts, Written};
+pub use self::write_counts::{Purpose, WriteCounts, Written};
 
 use self::accounting::AccountShare;
-use self::allowance::Allowance;
 use self::backlog::Backlog;
 use self::deferred::Deferred;
 use self::inventory::ShardInventory;
@@ -58,11 +58,9 @@ use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
-use self::write_queue::WriteQueues;
 use self::writes::Writes;
 use crate::disk_account::DiskAccount;
 use crate::inventory::ListedPartition;
-use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
 use crate::log::reading::window::ScanLimit;
@@ -70,6 +68,7 @@ use crate::pacing::{DirectWrites, DiskPacer};
 use crate::recovery::salvage;
 use runtime::event::Event;
 use runtime::extent::ExtentPool;
+use runtime::histogram::DurationHistogram;
 use runtime::ring::Ring;
 use runtime::tasks;
 
@@ -125,17 +124,15 @@ pub struct Store {
     was_commit_full: Cell<bool>,
     deferred: Deferred,
     direct_writes: RefCell<DirectWrites>,
-    pub(crate) write_queues: WriteQueues,
     backlog: Backlog,
     pace: RefCell<Pace>,
-    writes: Writes,
+    pub(crate) writes: Rc<Writes>,
     /// Logs with entries in the live part of the journal.
     dirty: RefCell<Vec<Rc<Log>>>,
     notes: Notes,
     to_flush: RefCell<VecDeque<Rc<Log>>>,
     /// Logs deleted since the lists were last purged.
     deleted_count: Cell<usize>,
-    allowance: RefCell<Allowance>,
     memory: Memory,
     open_files: OpenFiles,
     producer_limit: ProducerLimit,
@@ -235,6 +232,8 @@ impl Store {
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
             direct_writes: RefCell::new(options.pacer.direct_writes()),
+            writes: Writes::new(&options.pacer),
+            backlog: Backlog::new(options.tail_bytes_max),
             scans: ScanLimit::new(options.tail_bytes_max),
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
             open_files: OpenFiles::default(),
@@ -247,15 +246,11 @@ impl Store {
             pending_bytes: Cell::default(),
             was_commit_full: Cell::default(),
             deferred: Deferred::default(),
-            write_queues: WriteQueues::default(),
-            backlog: Backlog::default(),
             pace: RefCell::default(),
-            writes: Writes::default(),
             dirty: RefCell::default(),
             notes: Notes::default(),
             to_flush: RefCell::default(),
             deleted_count: Cell::default(),
-            allowance: RefCell::default(),
             producer_limit: ProducerLimit::default(),
             disk_space,
             account_share: AccountShare::default(),
@@ -312,54 +307,6 @@ impl Store {
         self.fail("abandoned");
     }
 
-    /// Waits until the journal has room for an append of `bytes`, or the append would be rejected
-    /// for another reason.
-    ///
-    /// # Errors
-    /// The storage failed meanwhile.
-    pub async fn admit(&self, bytes: usize) -> Result<(), StoreFailed> {
-        self.admit_all(append_bytes(bytes as u64)).await
-    }
-
-    /// Like [`Self::admit`], for appends to several logs at once; `room` is the sum of their
-    /// [`append_bytes`]. If they need a large part of the journal, the last ones may still find it
-    /// full.
-    ///
-    /// # Errors
-    /// The storage failed meanwhile.
-    pub async fn admit_all(&self, room: u64) -> Result<(), StoreFailed> {
-        self.wait_for_backlog_or(|| self.is_disk_full()).await;
-        let room = room.min(self.journal.admitted_bytes_max());
-        let decided = || self.failed.get() || self.is_disk_full() || self.has_room_for(room);
-        if !decided() {
-            let _urgent = self.writes.urgent();
-            self.request_checkpoint();
-            self.events.room.until(decided).await;
-        }
-        if self.failed.get() {
-            Err(StoreFailed)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Whether [`Self::admit_all`] would not wait.
-    #[must_use]
-    pub fn admits(&self, room: u64) -> bool {
-        let room = room.min(self.journal.admitted_bytes_max());
-        let has_room =
-            self.unwritten_bytes() as u64 <= self.backlog_bytes_max() && self.has_room_for(room);
-        has_room || self.failed.get() || self.is_disk_full()
-    }
-
-    /// Whether a small append may overtake those that wait. Such appends have half the backlog's limit in addition.
-    #[must_use]
-    pub fn admits_small(&self, room: u64) -> bool {
-        let backlog_max = self.backlog_bytes_max() + self.backlog_bytes_max() / 2;
-        self.admits(room)
-            || (self.unwritten_bytes() as u64 <= backlog_max && self.has_room_for(room))
-    }
-
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.failed.get()
@@ -373,6 +320,22 @@ impl Store {
         &self.options.pacer
     }
 
+    #[must_use]
+    pub fn write_counts(&self) -> WriteCounts {
+        *self.writes.counts.borrow()
+    }
+
+    /// How long the journal writes have taken.
+    #[must_use]
+    pub fn commit_times(&self) -> DurationHistogram {
+        self.writes.commit_times.borrow().clone()
+    }
+
+    /// From now on no write waits for the budget. For a shutdown.
+    pub fn lift_write_budget(&self) {
+        self.writes.stay_urgent();
+    }
+
     pub fn data_dir(&self) -> &Path {
         &self.options.data_dir
     }
@@ -383,24 +346,6 @@ impl Store {
 
     pub fn pool(&self) -> &ExtentPool {
         &self.pool
-    }
-
-    /// Whether a log that may append on a full disk can append `bytes` now.
-    #[must_use]
-    pub fn has_reserve(&self, bytes: usize) -> bool {
-        !self.is_disk_full() || self.fits(bytes)
-    }
-
-    /// Whether the journal has room for an entry that carries so many bytes.
-    pub(crate) fn fits(&self, bytes: usize) -> bool {
-        self.has_room_for(entry_bytes(bytes as u64))
-    }
-
-    #[inline(always)]
-    fn has_room_for(&self, more: u64) -> bool {
-        let notes = (self.noted_at_most() + 1) as u64 * NOTE_BYTES;
-        let reserved = self.pending_bytes.get() + self.deferred.journal_bytes.get();
-        self.journal.fits(reserved + more + notes)
     }
 
     pub(crate) fn register(&self, log: &Rc<Log>) {

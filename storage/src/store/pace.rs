@@ -8,6 +8,8 @@
 
 use std::time::Duration;
 
+use crate::pacing::MEDIUM_BYTES_MIN;
+
 /// A commit of this size does not wait, because its fixed cost is small in comparison.
 const COMMIT_NOW_BYTES: u64 = 512 * 1024;
 /// With fewer appends the next commit does not wait: the added latency would exceed the saving.
@@ -21,6 +23,8 @@ const WAIT_MAX: Duration = Duration::from_millis(2);
 pub(super) struct Pace {
     /// Appends that no commit has taken.
     pending: usize,
+    /// One of them is so small that it does not wait for a busy disk.
+    has_small: bool,
     /// Commit as soon as this many appends are pending.
     expected: usize,
     /// After this time commit whatever is pending.
@@ -28,12 +32,24 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    pub(super) fn appended(&mut self) {
+    pub(super) fn appended(&mut self, bytes: u64) {
         self.pending += 1;
+        self.has_small |= bytes < MEDIUM_BYTES_MIN;
+    }
+
+    /// Whether the commit waits for a busy disk. It would only queue direct writes or large commits behind the others.
+    pub(super) fn waits_for_disk(&self) -> bool {
+        !self.has_small
+    }
+
+    /// Gives up on the appends that were expected.
+    pub(super) fn expect_no_more(&mut self) {
+        self.expected = 0;
     }
 
     /// Takes all pending appends for a commit, and returns their number for [`Pace::committed`].
     pub(super) fn take(&mut self) -> usize {
+        self.has_small = false;
         std::mem::take(&mut self.pending)
     }
 
@@ -69,9 +85,9 @@ mod tests {
 
     fn after(taken: usize, came: usize) -> Pace {
         let mut pace = Pace::default();
-        (0..taken).for_each(|_| pace.appended());
+        (0..taken).for_each(|_| pace.appended(1));
         assert_eq!(pace.take(), taken);
-        (0..came).for_each(|_| pace.appended());
+        (0..came).for_each(|_| pace.appended(1));
         pace.committed(taken, Duration::from_secs(1));
         pace
     }
@@ -82,7 +98,7 @@ mod tests {
         assert_eq!(pace.waits_until(), Duration::from_millis(1_002));
         for _ in 0..20 {
             assert!(!pace.is_enough(4_096));
-            pace.appended();
+            pace.appended(1);
         }
         assert!(pace.is_enough(4_096));
     }

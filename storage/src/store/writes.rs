@@ -1,98 +1,47 @@
-//! Counts and times the writes of a store, and makes them wait for the directory's pace or write budget. Shell; `pacing`
-//! has the rules.
+//! Makes the writes of one store wait for the scheduler of their directory, and times them. Shell; `pacing` has the rules.
 //!
-//! A commit waits before it gathers, so that at the limit commits grow instead of queueing. Nothing
-//! waits while the store is closing, while an append waits for room in the journal, or during a
-//! checkpoint that a caller waits for.
+//! A commit waits before it gathers, so that at the limit commits grow instead of queueing. Nothing waits for a rate of
+//! operations while the store is closing, while an append waits for room in the journal, or during a checkpoint that a
+//! caller waits for.
 
 use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
 use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::Store;
-use super::write_queue::{LARGE_BYTES_MIN, Permit};
-use crate::pacing::{COMMIT_WAIT_MAX, Completion};
+use async_channel::Sender;
+
+use super::write_counts::{Purpose, WriteCounts};
+use crate::pacing::{
+    Completion, DiskPacer, FairQueue, INTERVAL, LARGE_COMMIT_BYTES_MIN, Permit,
+    WRITE_OVERHEAD_BYTES, Waiter, operations_of,
+};
 use runtime::histogram::DurationHistogram;
 use runtime::{clock, tasks};
 
-/// How often a waiting write checks whether it has become urgent.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// A store counts as being at its budget for this long after a wait.
+const AT_BUDGET_FOR: Duration = Duration::from_millis(100);
 
-/// A store counts as being at the limit for this long after a wait.
-const AT_LIMIT_FOR: Duration = Duration::from_millis(100);
-
-/// Why records or zeros are written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    /// A journal commit, with its headers and padding.
-    Journal,
-    /// Records that bypass the journal.
-    Direct,
-    /// Records that the journal has already.
-    Flush,
-    /// The rest of a segment, with its partial last page.
-    Checkpoint,
-    /// A new part of the journal.
-    Zeros,
-}
-
-impl Purpose {
-    pub const ALL: [Self; 5] = [
-        Self::Journal,
-        Self::Direct,
-        Self::Flush,
-        Self::Checkpoint,
-        Self::Zeros,
-    ];
-}
-
-/// The completed writes of one purpose.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Written {
-    pub writes: u64,
-    pub bytes: u64,
-    /// The sum of their latencies.
-    pub time: Duration,
-}
-
-/// What a store has written since it was opened.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct WriteCounts {
-    /// Operations as the write budget counts them, whether or not there is one.
-    pub operations: u64,
-    /// The time during which at least one write waited for the budget.
-    pub budget_wait: Duration,
-    /// The time that commits waited for the pace of a saturated disk.
-    pub pace_wait: Duration,
-    /// In the order of [`Purpose::ALL`].
-    by_purpose: [Written; Purpose::ALL.len()],
-}
-
-impl WriteCounts {
-    #[must_use]
-    pub fn of(&self, purpose: Purpose) -> Written {
-        self.by_purpose[purpose as usize]
-    }
-
-    /// Durable journal commits.
-    #[must_use]
-    pub fn commits(&self) -> u64 {
-        self.of(Purpose::Journal).writes
-    }
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Writes {
-    counts: Cell<WriteCounts>,
-    commit_times: RefCell<DurationHistogram>,
-    /// The end of the last wait, so that overlapping waits are counted once.
-    waited_until: Cell<Duration>,
+#[derive(Debug)]
+pub(crate) struct Writes {
+    scheduler: Arc<DiskPacer>,
+    /// The writes that wait for their turn, each with its operations.
+    queue: RefCell<FairQueue<(u64, Sender<Permit>)>>,
+    /// A task serves the queue.
+    is_dispatching: Cell<bool>,
+    queue_waiter: Arc<Waiter>,
+    commit_waiter: Arc<Waiter>,
+    pub(super) counts: RefCell<WriteCounts>,
+    pub(super) commit_times: RefCell<DurationHistogram>,
+    /// The end of the last wait for the budget, so that overlapping waits are counted once.
+    budget_waited_until: Cell<Duration>,
     /// The number of [`Urgent`] guards.
     urgent: Cell<usize>,
-    is_budget_lifted: Cell<bool>,
 }
 
-/// While this guard exists, no write of the store waits for the budget.
+/// While this guard exists, no write of the store waits for a rate of operations.
 pub(super) struct Urgent<'a>(&'a Cell<usize>);
 
 impl Drop for Urgent<'_> {
@@ -102,156 +51,211 @@ impl Drop for Urgent<'_> {
 }
 
 impl Writes {
+    pub(super) fn new(scheduler: &Arc<DiskPacer>) -> Rc<Self> {
+        Rc::new(Self {
+            scheduler: Arc::clone(scheduler),
+            queue: RefCell::default(),
+            is_dispatching: Cell::new(false),
+            queue_waiter: scheduler.in_flight.add_waiter(),
+            commit_waiter: scheduler.in_flight.add_waiter(),
+            counts: RefCell::default(),
+            commit_times: RefCell::default(),
+            budget_waited_until: Cell::default(),
+            urgent: Cell::new(0),
+        })
+    }
+
     pub(super) fn urgent(&self) -> Urgent<'_> {
-        self.urgent.set(self.urgent.get() + 1);
+        self.urgent.update(|count| count + 1);
         Urgent(&self.urgent)
     }
 
-    fn count_wait(&self, begin: Duration, end: Duration) {
-        let counted_until = self.waited_until.replace(end);
-        self.count(|counts| counts.budget_wait += end.saturating_sub(begin.max(counted_until)));
+    pub(super) fn stay_urgent(&self) {
+        self.urgent.update(|count| count + 1);
     }
 
-    fn count(&self, change: impl FnOnce(&mut WriteCounts)) {
-        let mut counts = self.counts.get();
-        change(&mut counts);
-        self.counts.set(counts);
-    }
-}
-
-impl Store {
-    #[must_use]
-    pub fn write_counts(&self) -> WriteCounts {
-        self.writes.counts.get()
+    pub(super) fn is_urgent(&self) -> bool {
+        self.urgent.get() > 0
     }
 
-    /// How long the journal writes have taken.
-    #[must_use]
-    pub fn commit_times(&self) -> DurationHistogram {
-        self.writes.commit_times.borrow().clone()
+    /// Whether a write would have to wait behind others.
+    pub(super) fn is_busy(&self) -> bool {
+        self.is_dispatching.get() || self.scheduler.in_flight.is_full()
     }
 
-    /// From now on no write waits for the budget. For a shutdown.
-    pub fn lift_write_budget(&self) {
-        self.writes.is_budget_lifted.set(true);
+    /// Waits until a write other than a commit may begin. `earlier_bytes` are those of its pieces before this one.
+    pub(crate) async fn turn(self: &Rc<Self>, earlier_bytes: u64, bytes: u64) -> Permit {
+        let operations = operations_of(bytes);
+        let bytes = bytes + WRITE_OVERHEAD_BYTES;
+        if !self.is_busy() && !self.has_budget() {
+            self.count(operations);
+            return self.scheduler.in_flight.take(bytes);
+        }
+        let (sender, permit) = async_channel::bounded(1);
+        (self.queue.borrow_mut()).push(earlier_bytes, bytes, (operations, sender));
+        self.wait_in_queue(permit).await
     }
 
-    /// Performs a write of `bytes`, and reports it to the directory's pacer.
-    pub(crate) async fn timed_write(
+    /// Waits until the writes that are queued now have begun, and the disk could take more.
+    pub(super) async fn drained(self: &Rc<Self>) {
+        if self.is_busy() {
+            let (sender, permit) = async_channel::bounded(1);
+            self.queue.borrow_mut().push_last((0, sender));
+            self.wait_in_queue(permit).await;
+        }
+    }
+
+    async fn wait_in_queue(self: &Rc<Self>, permit: async_channel::Receiver<Permit>) -> Permit {
+        if !self.is_dispatching.replace(true) {
+            tasks::spawn(Rc::clone(self).dispatch()).detach();
+        }
+        let arrival = clock::latest();
+        let Ok(permit) = permit.recv().await else {
+            unreachable!("every waiting write gets a permit");
+        };
+        self.scheduler.queue_waited(arrival, clock::latest());
+        permit
+    }
+
+    /// Takes one turn on the disk after the other, until the queue is empty.
+    async fn dispatch(self: Rc<Self>) {
+        while !self.queue.borrow().is_empty() {
+            let mut writes = Vec::new();
+            let mut turn_bytes = 0;
+            let next = |taken_bytes| self.queue.borrow_mut().pop(taken_bytes);
+            while let Some((bytes, (operations, sender))) = next(turn_bytes) {
+                writes.push((bytes, sender));
+                turn_bytes += bytes;
+                if self.wait_for_budget(operations).await {
+                    break;
+                }
+            }
+            let mut turn = self.enter(&self.queue_waiter, turn_bytes).await;
+            for (bytes, sender) in writes {
+                // The permit of a cancelled write is dropped.
+                drop(sender.try_send(turn.split_off(bytes)));
+            }
+        }
+        self.is_dispatching.set(false);
+    }
+
+    /// Waits until the bytes may be in flight.
+    async fn enter(&self, waiter: &Waiter, bytes: u64) -> Permit {
+        let permit = self.scheduler.in_flight.take(bytes);
+        let due = || poll_fn(|context| permit.poll_due(waiter, context));
+        while !permit.is_due() && tasks::timeout(INTERVAL, due()).await.is_err() {
+            // The rules must also run while nothing completes.
+            self.scheduler.advance(clock::monotonic());
+        }
+        permit
+    }
+
+    /// Performs a commit whose first operation has been counted.
+    pub(super) async fn commit(
+        &self,
+        bytes: u64,
+        write: impl Future<Output = io::Result<()>>,
+    ) -> io::Result<()> {
+        self.count(operations_of(bytes) - 1);
+        let _permit = if bytes >= LARGE_COMMIT_BYTES_MIN {
+            let arrival = clock::latest();
+            let permit = self.enter(&self.commit_waiter, bytes).await;
+            self.scheduler.queue_waited(arrival, clock::latest());
+            self.counts.borrow_mut().pace_wait += clock::latest() - arrival;
+            Some(permit)
+        } else {
+            None
+        };
+        self.timed(Purpose::Journal, bytes, write).await
+    }
+
+    /// Performs a write of `bytes`, and reports it to the scheduler.
+    pub(crate) async fn timed(
         &self,
         purpose: Purpose,
         bytes: u64,
         write: impl Future<Output = io::Result<()>>,
     ) -> io::Result<()> {
         let begin = clock::monotonic();
-        self.pacer().submitted(bytes, begin);
         write.await?;
         let end = clock::monotonic();
         let is_commit = purpose == Purpose::Journal;
         if is_commit {
-            self.write_queues.set_latency(self.pacer().fastest_commit());
-            self.writes.commit_times.borrow_mut().record(end - begin);
+            self.commit_times.borrow_mut().record(end - begin);
         }
-        self.pacer().completed(Completion {
+        self.counts.borrow_mut().add(purpose, bytes, end - begin);
+        self.scheduler.completed(Completion {
             bytes,
             is_commit,
             begin,
             end,
         });
-        self.writes.count(|counts| {
-            let written = &mut counts.by_purpose[purpose as usize];
-            written.writes += 1;
-            written.bytes += bytes;
-            written.time += end - begin;
-        });
         Ok(())
     }
 
-    /// Waits until a saturated disk should have completed the earlier writes of all shards.
-    pub(super) async fn wait_for_pace(&self) {
-        let (now, due) = (clock::monotonic(), self.pacer().next_commit());
-        if due > now && !self.is_urgent() {
-            tasks::sleep_until(due).await;
-            self.pacer().commit_waited(now, due);
-            self.writes.count(|counts| counts.pace_wait += due - now);
-        }
+    /// Counts operations that do not wait. Later ones make up for them.
+    pub(crate) fn count(&self, operations: u64) {
+        self.counts.borrow_mut().operations += operations;
+        (self.scheduler.operations).overdraw(operations, clock::latest());
     }
 
-    /// Waits until a segment write may begin. A large one also waits for the pace, so that it is the bulk that is held
-    /// back on a saturated disk, and a commit waits for no more than one such write.
-    pub(crate) async fn turn_to_write(&self, bytes: u64) -> Permit {
-        let arrival = clock::latest();
-        let permit = self.write_queues.acquire(bytes).await;
-        let admitted = clock::latest();
-        self.pacer().queue_waited(arrival, admitted);
-        while bytes >= LARGE_BYTES_MIN
-            && !self.is_urgent()
-            && let due = self
-                .pacer()
-                .next_large_write()
-                .min(admitted + COMMIT_WAIT_MAX)
-            && due > clock::monotonic()
-        {
-            tasks::sleep_until(due).await;
-            self.pacer().commit_waited(admitted, due);
+    /// Counts operations, and waits for them only if there is a budget. Returns whether it has waited.
+    pub(crate) async fn wait_for_budget(&self, operations: u64) -> bool {
+        if self.has_budget() && operations > 0 {
+            return self.wait_for_operations(operations).await;
         }
-        permit
+        self.count(operations);
+        false
     }
 
-    /// Counts write operations, and waits until the budget allows them.
-    pub(crate) async fn wait_to_write(&self, operations: u64) {
-        let reserved = self.count_writes(operations);
-        let Some((mut begin, budget)) = reserved.zip(self.pacer().budget()) else {
-            return;
-        };
+    /// Counts operations, and waits until their limit allows them. Returns whether it has waited.
+    pub(super) async fn wait_for_operations(&self, operations: u64) -> bool {
+        if self.is_urgent() {
+            self.count(operations);
+            return false;
+        }
+        self.counts.borrow_mut().operations += operations;
+        let limit = &self.scheduler.operations;
         let waiting_since = clock::monotonic();
+        let mut begin = limit.reserve(operations, waiting_since);
+        if begin <= waiting_since {
+            return false;
+        }
         let mut now = waiting_since;
         while now < begin {
             if self.is_urgent() {
-                budget.cancel(operations, now);
+                limit.cancel(operations, now);
                 break;
             }
-            tasks::sleep_until(begin.min(now + CHECK_INTERVAL)).await;
+            tasks::sleep_until(begin.min(now + INTERVAL)).await;
             now = clock::monotonic();
-            begin = begin.min(budget.free_from());
+            begin = begin.min(limit.free_from());
         }
-        self.writes.count_wait(waiting_since, now);
-        self.pacer().budget_waited(waiting_since, now);
+        self.count_wait(waiting_since, now);
+        true
     }
 
-    /// Counts write operations and takes them from the budget. If they exceed it, returns when they
-    /// are due; a caller that does not wait for that leaves the wait to later writes.
-    pub(crate) fn count_writes(&self, operations: u64) -> Option<Duration> {
-        self.writes.count(|counts| counts.operations += operations);
-        let budget = self.pacer().budget();
-        let budget = budget.filter(|_| operations > 0)?;
-        let now = clock::monotonic();
-        if self.is_urgent() {
-            budget.overdraw(operations, now);
-            return None;
+    fn count_wait(&self, begin: Duration, end: Duration) {
+        let mut counts = self.counts.borrow_mut();
+        if self.has_budget() {
+            let counted_until = self.budget_waited_until.replace(end);
+            counts.budget_wait += end.saturating_sub(begin.max(counted_until));
+            self.scheduler.budget_waited(begin, end);
+        } else {
+            counts.pace_wait += end - begin;
+            self.scheduler.commit_waited(begin, end);
         }
-        Some(budget.reserve(operations, now)).filter(|begin| *begin > now)
     }
 
-    fn is_urgent(&self) -> bool {
-        self.writes.urgent.get() > 0 || self.writes.is_budget_lifted.get()
-    }
-
-    pub(crate) fn has_write_budget(&self) -> bool {
-        self.pacer().budget().is_some()
+    pub(crate) fn has_budget(&self) -> bool {
+        self.scheduler.operations.is_budget()
     }
 
     /// Whether writes have just waited for the budget, and the next ones probably will.
-    pub(super) fn is_at_write_limit(&self) -> bool {
-        let waited_until = self.writes.waited_until.get();
+    pub(super) fn is_at_budget(&self) -> bool {
+        let waited_until = self.budget_waited_until.get();
         !waited_until.is_zero()
-            && clock::monotonic() < waited_until + AT_LIMIT_FOR
+            && clock::monotonic() < waited_until + AT_BUDGET_FOR
             && !self.is_urgent()
-    }
-
-    /// Whether a write that could be postponed would delay no other.
-    pub(super) fn has_spare_writes(&self) -> bool {
-        let budget = self.pacer().budget();
-        budget.is_none_or(|budget| budget.is_unused(clock::monotonic()))
     }
 }

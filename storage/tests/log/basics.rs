@@ -72,7 +72,7 @@ fn appends_that_are_admitted_together_all_succeed() {
         let batch = batch(0, 1, 20_000);
         for _ in 0..30 {
             let room = logs.len() as u64 * append_bytes(batch.len() as u64);
-            broker.store.admit_all(room).await.unwrap();
+            broker.store.wait_until_due(broker.store.ticket(room)).await;
             for log in &logs {
                 log.append(sent(&batch, &valid(&batch), 0), 5_000).unwrap();
             }
@@ -91,11 +91,7 @@ fn appends_to_new_logs_succeed_when_the_journal_has_just_enough_room() {
     run(dir.path(), setup, async |broker| {
         let create = |partition| Log::create(&broker.store, id(partition), LogConfig::default());
         let logs: Vec<Rc<Log>> = (0..300).map(create).collect();
-        let has_room = |bytes| {
-            let admitted = pin!(broker.store.admit_all(bytes));
-            let mut context = Context::from_waker(Waker::noop());
-            admitted.poll(&mut context).is_ready()
-        };
+        let has_room = |bytes| broker.store.is_due(broker.store.ticket(bytes));
         let batch = batch(0, 1, 1_000);
         let one = append_bytes(batch.len() as u64);
         let all = logs.len() as u64 * one;

@@ -266,7 +266,7 @@ impl Log {
             aborted,
         } = files;
         let base = point.segment_base;
-        self.store.wait_to_write(POINT_OPERATIONS).await;
+        self.store.writes.wait_for_budget(POINT_OPERATIONS).await;
         let _using = self.dir.enter()?;
         self.save_index(base, &index, None).await?;
         self.save_aborted(base, &aborted).await?;

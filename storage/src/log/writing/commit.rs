@@ -204,7 +204,7 @@ impl Log {
         }
         for segment in state.segments.range_mut(first..) {
             let mut end = segment.gathered;
-            if bytes_min > 1 && self.store.has_write_budget() {
+            if bytes_min > 1 && self.store.writes.has_budget() {
                 // The rest would count as a whole operation.
                 end -= end.saturating_sub(segment.issued) % OPERATION_BYTES;
             }

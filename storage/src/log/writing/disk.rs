@@ -6,19 +6,20 @@
 //! it waits for one (`ring::shortage`).
 
 use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
+use std::task::Poll;
 
 use async_lock::Semaphore;
-use futures_lite::future::zip;
 
 use crate::disk_account::Reservation;
 use crate::log::directory;
 use crate::log::directory_access::PartitionDir;
 use crate::log::segment::PageWrite;
+use crate::log::writing::pieces::{Piece, disk_bytes, pieces};
 use crate::log::writing::preallocation::step_bytes;
-use crate::pacing::operations_of;
 use crate::store::{OpenFile, Purpose, Store};
 use crate::units::page_floor;
 use runtime::event::Event;
@@ -94,7 +95,7 @@ impl SegmentWriter {
     /// Creates the file. No step holds a descriptor while it waits for another, because writers
     /// could deadlock when few are left.
     async fn make(&self, store: &Store) -> io::Result<()> {
-        store.count_writes(NEW_FILE_OPERATIONS);
+        store.writes.count(NEW_FILE_OPERATIONS);
         self.dir.ensure(store).await?;
         self.open(store).await?;
         store.ring.sync_dir(&self.dir.path).await?;
@@ -196,25 +197,25 @@ impl SegmentWriter {
         let apart = write.range.start < fresh_from
             && purpose != Purpose::Direct
             && !store.pacer().is_scarce();
-        let (first, others) = write.slices.split_at(usize::from(apart));
-        let operations = operations_of(disk_bytes(first)) + operations_of(disk_bytes(others));
-        store.wait_to_write(operations).await;
-        let others_at = write.range.start + disk_bytes(first);
-        let write_others = || self.write_slices(store, others, others_at, purpose);
-        if first.is_empty() {
-            return write_others().await;
+        let piece_bytes = store.pacer().piece_bytes();
+        let start = write.range.start;
+        if !apart && disk_bytes(&write.slices) <= piece_bytes {
+            return (self.write_piece(store, &write.slices, start, 0, purpose)).await;
         }
-        let write_first = self.write_slices(store, first, write.range.start, purpose);
-        let (first, others) = Box::pin(zip(write_first, write_others())).await;
-        first.and(others)
+        let pieces = pieces(&write.slices, piece_bytes, apart);
+        let write_piece = |Piece { slices, offset }| async move {
+            (self.write_piece(store, &slices, start, offset, purpose)).await
+        };
+        complete_all(pieces.into_iter().map(write_piece)).await
     }
 
-    /// Writes through the store's queue, in several pieces if the slices alone would fill it.
-    async fn write_slices(
+    /// Writes the piece at `offset` within a write that begins at `start`.
+    async fn write_piece(
         &self,
         store: &Store,
-        mut slices: &[ExtentSlice],
-        mut position: u64,
+        slices: &[ExtentSlice],
+        start: u64,
+        offset: u64,
         purpose: Purpose,
     ) -> io::Result<()> {
         // A flush of the journal makes no other file durable: it may be a single write with FUA, and it need not record
@@ -224,28 +225,24 @@ impl SegmentWriter {
         } else {
             WriteSync::None
         };
-        while !slices.is_empty() {
-            let (piece, rest) = split_after(slices, store.write_queues.bytes_max());
-            let bytes = disk_bytes(piece);
+        let bytes = disk_bytes(slices);
+        loop {
             let written = async {
                 let file = self.file(store).await?;
-                let _permit = store.turn_to_write(bytes).await;
-                let write = store
-                    .ring
-                    .write_at(&file, piece.iter().cloned(), position, sync);
-                store.timed_write(purpose, bytes, write).await
+                let _permit = store.writes.turn(offset, bytes).await;
+                let write =
+                    (store.ring).write_at(&file, slices.iter().cloned(), start + offset, sync);
+                store.writes.timed(purpose, bytes, write).await
             };
             match written.await {
-                Ok(()) => (slices, position) = (rest, position + bytes),
                 Err(error) if is_full(&error) => {
                     store.wait_for_space().await?;
                     // The deletion that frees the space waits for this write.
                     self.dir.check_not_removed()?;
                 }
-                Err(error) => return Err(error),
+                written => return written,
             }
         }
-        Ok(())
     }
 
     /// Preallocates space beyond `end`, because writes that extend a file are handed to a kernel
@@ -278,29 +275,38 @@ impl SegmentWriter {
     pub(crate) async fn finish(&self, store: &Store, bytes: u64) -> io::Result<()> {
         let file = self.file(store).await?;
         store.ring.truncate(&file, bytes).await?;
-        store.count_writes(1);
+        store.writes.count(1);
         store.ring.sync_all(&file).await
     }
 
     pub(crate) async fn sync(&self, store: &Store) -> io::Result<()> {
         let file = self.file(store).await?;
-        store.count_writes(1);
+        store.writes.count(1);
         store.ring.sync_data(&file).await
     }
 }
 
-fn disk_bytes(slices: &[ExtentSlice]) -> u64 {
-    slices.iter().map(|slice| slice.disk_len() as u64).sum()
-}
-
-/// Splits after the slice that reaches `bytes`.
-fn split_after(slices: &[ExtentSlice], bytes: u64) -> (&[ExtentSlice], &[ExtentSlice]) {
-    let mut end = 0;
-    let last = slices.iter().position(|slice| {
-        end += slice.disk_len() as u64;
-        end >= bytes
-    });
-    slices.split_at(last.map_or(slices.len(), |last| last + 1))
+/// Runs the writes concurrently. Returns the first error when all have ended.
+async fn complete_all(
+    writes: impl Iterator<Item = impl Future<Output = io::Result<()>>>,
+) -> io::Result<()> {
+    let mut running: Vec<_> = writes.map(Box::pin).collect();
+    let mut first_error = None;
+    poll_fn(|context| {
+        running.retain_mut(|write| match write.as_mut().poll(context) {
+            Poll::Ready(written) => {
+                first_error = first_error.take().or_else(|| written.err());
+                false
+            }
+            Poll::Pending => true,
+        });
+        if running.is_empty() {
+            Poll::Ready(first_error.take().map_or(Ok(()), Err))
+        } else {
+            Poll::Pending
+        }
+    })
+    .await
 }
 
 /// Writes a small file atomically: under a temporary name, synced, then renamed. The caller syncs

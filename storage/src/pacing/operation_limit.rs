@@ -1,60 +1,87 @@
-//! The write operations per second that all shards together may issue to one log directory. Pure.
+//! The write operations per second that all shards together may issue to one log directory: a configured budget, or
+//! else the limit that a saturated disk has shown. Pure.
 //!
 //! This is the generic cell rate algorithm. A write reserves the next free time slot and begins
 //! when that slot is at most a burst away. Slots are given in the order of the requests, so an
-//! unused budget delays nothing, one shard can use all of it, and busy shards take turns.
+//! unused limit delays nothing, one shard can use all of it, and busy shards take turns.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use super::timeline::Timeline;
+use super::COMMIT_WAIT_MAX;
+use super::timeline::{AtomicRate, Timeline};
 
 /// Cloud volumes count a larger write as several operations of this size.
 pub(crate) const OPERATION_BYTES: u64 = 256 * 1024;
-/// A second's operations divided by this may begin at once, as the commits of a keyed request do.
+/// A budget divided by this may begin at once, as the commits of a keyed request do.
 /// The sustained rate is lower by as many, so that a second with a burst is within the budget too.
 const BURST_PART: u32 = 20;
-/// Writes that cannot wait delay the later ones by at most this long.
+/// Without a budget, a longer burst would run into the disk's own throttle.
+const BURST_WITHOUT_BUDGET: Duration = Duration::from_millis(5);
+/// Writes that cannot wait for a budget delay the later ones by at most this long.
 const DEBT_MAX: Duration = Duration::from_secs(1);
-const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// The budget of one log directory, shared by the stores of all shards.
-#[derive(Debug)]
-pub(crate) struct WriteBudget {
-    slot: Duration,
-    burst: Duration,
+#[derive(Debug, Default)]
+pub(crate) struct OperationLimit {
+    per_second: AtomicRate,
+    /// The burst of a configured budget.
+    budget_burst: Option<Duration>,
     slots: Timeline,
 }
 
-impl WriteBudget {
-    pub(crate) fn new(writes_per_second: NonZeroU32) -> Self {
-        let burst = writes_per_second.get() / BURST_PART;
-        let sustained = writes_per_second.get() - burst;
-        let slot = Duration::from_nanos(NANOS_PER_SECOND.div_ceil(u64::from(sustained)));
-        Self {
-            slot,
-            burst: slot * burst,
-            slots: Timeline::default(),
+impl OperationLimit {
+    pub(super) fn new(budget: Option<NonZeroU32>) -> Self {
+        let mut limit = Self::default();
+        if let Some(budget) = budget {
+            let burst = budget.get() / BURST_PART;
+            limit.per_second.set(Some((budget.get() - burst).into()));
+            limit.budget_burst = limit.time_of(burst.into());
+        }
+        limit
+    }
+
+    pub(crate) fn is_budget(&self) -> bool {
+        self.budget_burst.is_some()
+    }
+
+    /// Sets the limit that the disk has shown, unless there is a budget.
+    pub(super) fn set_found(&self, per_second: Option<f64>) {
+        if !self.is_budget() {
+            self.per_second.set(per_second);
         }
     }
 
-    /// Reserves slots for a write, and returns when it may begin.
+    /// Reserves slots for a write, and returns when it may begin. A limit that was found may be too low, so it delays a
+    /// write by at most [`COMMIT_WAIT_MAX`].
     pub(crate) fn reserve(&self, operations: u64, now: Duration) -> Duration {
-        let first_slot = self
-            .slots
-            .reserve(self.time_of(operations), now, Duration::MAX);
-        first_slot.saturating_sub(self.burst)
+        let end_max = if self.is_budget() {
+            Duration::MAX
+        } else {
+            now + COMMIT_WAIT_MAX
+        };
+        self.time_of(operations).map_or(Duration::ZERO, |time| {
+            let first_slot = self.slots.reserve(time, now, end_max);
+            first_slot.saturating_sub(self.burst())
+        })
     }
 
     /// Accounts for a write that cannot wait.
     pub(crate) fn overdraw(&self, operations: u64, now: Duration) {
-        self.slots
-            .reserve(self.time_of(operations), now, now + DEBT_MAX);
+        let debt_max = if self.is_budget() {
+            DEBT_MAX
+        } else {
+            COMMIT_WAIT_MAX
+        };
+        if let Some(time) = self.time_of(operations) {
+            self.slots.reserve(time, now, now + debt_max);
+        }
     }
 
     /// Returns the slots of a write that has stopped waiting for them. It counts as overdrawn.
     pub(crate) fn cancel(&self, operations: u64, now: Duration) {
-        self.slots.release(self.time_of(operations), now + DEBT_MAX);
+        if let Some(time) = self.time_of(operations) {
+            self.slots.release(time, now + DEBT_MAX);
+        }
     }
 
     /// The end of all reserved slots. No write waits longer, even if its own slot was later.
@@ -67,8 +94,15 @@ impl WriteBudget {
         self.free_from() <= now
     }
 
-    fn time_of(&self, operations: u64) -> Duration {
-        self.slot * u32::try_from(operations).unwrap_or(u32::MAX)
+    fn burst(&self) -> Duration {
+        self.budget_burst.unwrap_or(BURST_WITHOUT_BUDGET)
+    }
+
+    /// Returns `None` without a limit. A slot is rounded up, so that no second has too many.
+    fn time_of(&self, operations: u64) -> Option<Duration> {
+        let slot_nanos = (1e9 / self.per_second.get()?).ceil();
+        let slot = Duration::from_secs_f64(slot_nanos / 1e9);
+        Some(slot * u32::try_from(operations).unwrap_or(u32::MAX))
     }
 }
 
@@ -84,12 +118,12 @@ mod tests {
     const START: Duration = Duration::from_secs(100);
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn budget(writes_per_second: u32) -> WriteBudget {
-        WriteBudget::new(NonZeroU32::new(writes_per_second).unwrap())
+    fn budget(writes_per_second: u32) -> OperationLimit {
+        OperationLimit::new(NonZeroU32::new(writes_per_second))
     }
 
     /// The begin times and shards of the writes of shards that always have more to write.
-    fn saturate(budget: &WriteBudget, shards: usize, time: Duration) -> Vec<(Duration, usize)> {
+    fn saturate(budget: &OperationLimit, shards: usize, time: Duration) -> Vec<(Duration, usize)> {
         let mut ready = vec![START; shards];
         let mut writes = Vec::new();
         loop {

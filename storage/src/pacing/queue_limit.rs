@@ -1,0 +1,105 @@
+//! How many bytes all shards together may have in flight to a disk: as few as keep it busy. Pure.
+//!
+//! Journal commits show how long the disk's queue is. One that takes about as long as on the idle disk has found the queue
+//! nearly empty. The limit rises while that is common, because the disk could then run out of work, and falls otherwise.
+//! A pause of the disk or of a shard only makes some commits slow, so it hardly lowers the limit.
+
+use std::time::Duration;
+
+/// Two writes of the size that cloud volumes count as one operation.
+const BYTES_MIN: f64 = 512.0 * 1024.0;
+const BYTES_INITIAL: f64 = 4.0 * BYTES_MIN;
+/// The disk has at least this much work, so that it stays busy during a long turn or the page faults of a shard.
+const WORK_TIME_MIN: Duration = Duration::from_millis(4);
+/// A commit is fast if it takes no longer than twice the idle disk's latency, plus this.
+const QUEUE_TIME: Duration = Duration::from_millis(3);
+/// The limit is steady when this part of the time of commits is that of fast ones.
+const FAST_SHARE: f64 = 0.25;
+/// The limit changes in one interval by this multiple of the difference from that share.
+const GAIN: f64 = 0.4;
+/// A stalled shard can hold twice the limit, so the limit rises beyond that while nothing completes. It rises no
+/// further, because the disk itself may hang.
+const SILENT_INTERVALS_MAX: u32 = 4;
+/// The idle disk's latency rises by this factor in an interval, so a single slow commit does not count.
+const LATENCY_GROWTH: f64 = 1.02;
+
+/// What all shards have seen in one interval.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Interval {
+    pub(super) bytes_per_second: f64,
+    /// At least half of the limit was in flight.
+    pub(super) was_used: bool,
+    /// The sums of the latencies of the fast commits and of the others.
+    pub(super) fast_time: Duration,
+    pub(super) slow_time: Duration,
+    pub(super) fastest_commit: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub(super) struct QueueLimit {
+    bytes: f64,
+    is_at_minimum: bool,
+    idle_latency: Option<Duration>,
+    silent_intervals: u32,
+}
+
+impl Default for QueueLimit {
+    fn default() -> Self {
+        Self {
+            bytes: BYTES_INITIAL,
+            is_at_minimum: false,
+            idle_latency: None,
+            silent_intervals: 0,
+        }
+    }
+}
+
+impl QueueLimit {
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "at most a few times the bytes that were in flight"
+    )]
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes as u64
+    }
+
+    /// The highest latency of a fast commit.
+    pub(super) fn fast_latency(&self) -> Duration {
+        (self.idle_latency).map_or(Duration::MAX, |idle| 2 * idle + QUEUE_TIME)
+    }
+
+    pub(super) fn update(&mut self, interval: Interval) {
+        self.update_idle_latency(interval);
+        let factor = self.fast_share(interval).map_or(1.0, |share| {
+            let factor = 1.0 + GAIN * (share - FAST_SHARE);
+            let is_needed = interval.was_used || factor < 1.0;
+            if is_needed { factor } else { 1.0 }
+        });
+        let minimum = BYTES_MIN.max(interval.bytes_per_second * WORK_TIME_MIN.as_secs_f64());
+        self.is_at_minimum = self.bytes * factor <= minimum;
+        self.bytes = (self.bytes * factor).max(minimum);
+    }
+
+    /// Returns `None` if the interval shows nothing about the queue.
+    fn fast_share(&mut self, interval: Interval) -> Option<f64> {
+        let commit_time = interval.fast_time + interval.slow_time;
+        if commit_time.is_zero() && interval.bytes_per_second <= 0.0 {
+            self.silent_intervals = self.silent_intervals.saturating_add(1);
+            return (self.silent_intervals <= SILENT_INTERVALS_MAX).then_some(1.0);
+        }
+        self.silent_intervals = 0;
+        (!commit_time.is_zero()).then(|| interval.fast_time.div_duration_f64(commit_time))
+    }
+
+    /// A higher latency is the disk's own only while the queue cannot be its cause.
+    fn update_idle_latency(&mut self, interval: Interval) {
+        let Some(fastest) = interval.fastest_commit else {
+            return;
+        };
+        let idle = self.idle_latency.unwrap_or(fastest);
+        let is_queue_short = self.is_at_minimum || !interval.was_used;
+        let growth = if is_queue_short { LATENCY_GROWTH } else { 1.0 };
+        self.idle_latency = Some(fastest.min(idle.mul_f64(growth)));
+    }
+}
