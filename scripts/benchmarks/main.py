@@ -20,10 +20,11 @@ from benchmarks import origin, page
 from benchmarks.counts import main as counts
 from benchmarks.progress import Progress
 from benchmarks.rivals import Options
+from benchmarks.volumes import command as volume_rows
 from harness.interrupts import interrupt_on_termination
 
 PUBLISHED_RUNS = 5
-FREE_GIGABYTES_MIN = 50
+FREE_GIGABYTES_MIN, VOLUMES_FREE_GIGABYTES_MIN = 50, 20
 # The generator's reports of each section's last run, and the finished parts of an incomplete one.
 REPORTS = paths.CACHE / "benchmarks"
 # These print their figures, and take the options of scripts/tests/run.
@@ -49,6 +50,7 @@ def parse_arguments() -> argparse.Namespace:
         "scripts/benchmark",
         description=__doc__,
         epilog="scripts/benchmark counts [LOAD...] counts the instructions of each operation, also on a busy machine. "
+        "scripts/benchmark volume-rows ROW... prints single runs of the section volumes. "
         f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
@@ -65,13 +67,14 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"--other: there is no file {arguments.other}")
     if len(os.sched_getaffinity(0)) < 2:
         parser.error("the brokers and the generator need a core each")
-    if os.geteuid() != 0 and {"limited-disks", "events"} & set(arguments.sections or page.SECTIONS):
-        parser.error("limited-disks and events need root; without it, name the other sections")
+    if os.geteuid() != 0 and {"limited-disks", "volumes", "events"} & set(arguments.sections or page.SECTIONS):
+        parser.error("limited-disks, volumes and events need root; without it, name the other sections")
     if arguments.other and not arguments.sections:
-        parser.error("--other needs a section: one-broker or three-brokers")
+        parser.error("--other needs a section: one-broker, three-brokers or volumes")
     paths.SCRATCH.mkdir(parents=True, exist_ok=True)
-    if shutil.disk_usage(paths.SCRATCH).free < FREE_GIGABYTES_MIN * 10**9:
-        parser.error(f"{paths.SCRATCH} needs {FREE_GIGABYTES_MIN} GB of free space; TEST_DIR names another directory")
+    gigabytes = VOLUMES_FREE_GIGABYTES_MIN if arguments.sections == ["volumes"] else FREE_GIGABYTES_MIN
+    if shutil.disk_usage(paths.SCRATCH).free < gigabytes * 10**9:
+        parser.error(f"{paths.SCRATCH} needs {gigabytes} GB of free space; TEST_DIR names another directory")
     return arguments
 
 
@@ -89,6 +92,13 @@ def count(options: list[str]) -> None:
     counts.count(arguments)
 
 
+def measure_volume_rows(options: list[str]) -> None:
+    arguments = volume_rows.parse_arguments(options)
+    interrupt_on_termination()
+    build()
+    volume_rows.measure(arguments)
+
+
 def measure_feature(name: str, options: list[str]) -> None:
     build()
     runner = paths.SCRIPTS / "tests/run"
@@ -98,6 +108,8 @@ def measure_feature(name: str, options: list[str]) -> None:
 def main() -> None:
     if sys.argv[1:2] == ["counts"]:
         return count(sys.argv[2:])
+    if sys.argv[1:2] == ["volume-rows"]:
+        return measure_volume_rows(sys.argv[2:])
     if sys.argv[1:] and sys.argv[1] in FEATURES:
         measure_feature(sys.argv[1], sys.argv[2:])
     arguments = parse_arguments()

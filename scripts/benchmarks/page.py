@@ -18,6 +18,7 @@ from benchmarks.events import section as events
 from benchmarks.loads import LOADS
 from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX, Options
 from benchmarks.summary import table
+from benchmarks.volumes import section as volumes
 from harness import Fields
 
 Results = TypeVar("Results")
@@ -38,6 +39,7 @@ SECTIONS: dict[str, Benchmark[Any]] = {
     "one-broker": one_broker,
     "three-brokers": three_brokers,
     "limited-disks": limited_disks,
+    "volumes": volumes,
     "kafka-tools": kafka_tools,
     "rolling-restart": rolling_restart,
     "events": events,

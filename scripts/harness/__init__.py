@@ -10,6 +10,7 @@ from harness.load import VerifiedLoad
 from harness.node import BROKER, COMBINED, CONTROLLER, Limits, Node
 from harness.records import Batch, batches, record_batch
 from harness.secured_cluster import SecuredCluster
+from harness.slow_volume import SlowVolume
 from harness.units import GIB, KIB, MIB
 from harness.waiting import TIMEOUT, Background, wait_until
 
@@ -33,6 +34,7 @@ __all__ = [
     "Limits",
     "Node",
     "SecuredCluster",
+    "SlowVolume",
     "VerifiedLoad",
     "batches",
     "error_codes",

@@ -35,16 +35,25 @@ def mounted(directory: Path, size: int, file_system: str = "ext4") -> Iterator[s
     image = directory.with_suffix(".img")
     image.touch()
     os.truncate(image, size)
+    with mounted_image(image, directory, file_system) as device:
+        yield device
+
+
+@contextlib.contextmanager
+def mounted_image(image: Path, directory: Path, file_system: str) -> Iterator[str]:
+    """Like `mounted`, in an existing file."""
     with contextlib.ExitStack() as cleanup:
         try:
             loop = _run("losetup", "--find", "--show", "--direct-io=on", image)
-            cleanup.callback(_run, "losetup", "--detach", loop)
-            _run(f"mkfs.{file_system}", "-q", *MKFS_OPTIONS[file_system], loop)
-            _run("mount", "-o", MOUNT_OPTIONS[file_system], loop, directory)
+            try:
+                _run(f"mkfs.{file_system}", "-q", *MKFS_OPTIONS[file_system], loop)
+                _run("mount", "-o", MOUNT_OPTIONS[file_system], loop, directory)
+                # An io_uring closes its files some time after its process has exited.
+                cleanup.callback(_run, "umount", "--lazy", directory)
+            finally:
+                _run("losetup", "--detach", loop)  # this takes effect when the file system is unmounted
         except OSError as error:
             pytest.skip(f"cannot mount a loop device: {error}")
-        # An io_uring closes its files some time after its process has exited.
-        cleanup.callback(_run, "umount", "--lazy", directory)
         device = os.stat(loop).st_rdev
         yield f"{os.major(device)}:{os.minor(device)}"
 

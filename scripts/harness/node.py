@@ -17,6 +17,7 @@ from harness.commands import run
 from harness.connection import HOST, Connection
 from harness.disk import Disk, allocated_bytes, mounted
 from harness.metrics import Metrics
+from harness.slow_volume import MountedVolume, SlowVolume
 from harness.units import KIB
 from harness.waiting import TIMEOUT, Background, wait_until
 from logins import Login
@@ -108,7 +109,11 @@ class Node(CheckedProcess):
             self.cgroup.limit_memory(self.limits.memory)
         if self.limits.cores:
             self.cgroup.limit_cpu(self.limits.cores)
-        if disk := self.limits.disk:
+        disk = self.limits.disk
+        if isinstance(disk, SlowVolume):
+            self.volume = MountedVolume(self.data.parent, disk, cleanup)
+            self.device = self.volume.device
+        elif disk:
             self.device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
             self.throttle_disk(disk.bytes_per_second, disk.iops)
             if disk.limits_writeback:
@@ -168,7 +173,12 @@ class Node(CheckedProcess):
 
     def throttle_disk(self, bytes_per_second: int | None = None, iops: int | None = None) -> None:
         """Replaces the limits of a node that has a `Disk`."""
-        self.cgroup.limit_io(self.device, bytes_per_second, iops)
+        if isinstance(self.limits.disk, SlowVolume):
+            self.volume.set_limits(
+                dataclasses.replace(self.volume.limits, bytes_per_second=bytes_per_second, iops=iops)
+            )
+        else:
+            self.cgroup.limit_io(self.device, bytes_per_second, iops)
 
     def connect(
         self, *, client_id: str = "test", timeout: float = TIMEOUT, receive_buffer: int | None = None

@@ -1,0 +1,54 @@
+"""Runs rows of the section `volumes`, prints all their figures, and does not write the page.
+
+TEST_BINARY and TEST_BENCH name other binaries. Runs side by side each need a TEST_DIR of their own."""
+
+import argparse
+import dataclasses
+import os
+import sys
+from pathlib import Path
+
+import paths
+from benchmarks.volumes import section
+from benchmarks.volumes.figures import STEADY_SECONDS
+from benchmarks.volumes.rows import FILE_SYSTEMS, ROWS
+from benchmarks.volumes.run import Run
+
+
+def parse_arguments(options: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser("scripts/benchmark volume-rows", description=__doc__)
+    parser.add_argument("rows", nargs="+", choices=ROWS, metavar="ROW", help=", ".join(ROWS))
+    parser.add_argument("--file-system", choices=FILE_SYSTEMS, default=FILE_SYSTEMS[0])
+    parser.add_argument("--runs", type=int, default=1)
+    parser.add_argument("--other", type=Path, metavar="BINARY", help="alternate with this build, and print the ratios")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a setting of the brokers")
+    parser.add_argument("--warm-up", type=int, metavar="SECONDS", help="instead of the row's own")
+    parser.add_argument("--seconds", type=int, help="the measured time, instead of the row's own")
+    arguments = parser.parse_args(options)
+    if os.geteuid() != 0:
+        parser.error("the volumes and the link need root")
+    if arguments.runs < 1:
+        parser.error("--runs must be at least 1")
+    if arguments.other and not arguments.other.is_file():
+        parser.error(f"--other: there is no file {arguments.other}")
+    if any("=" not in setting for setting in arguments.set):
+        parser.error("--set needs NAME=VALUE")
+    if arguments.warm_up is not None and arguments.warm_up < 1:
+        parser.error("--warm-up must be at least 1")
+    seconds_min = STEADY_SECONDS if any(ROWS[name].changed_volume for name in arguments.rows) else 1
+    if arguments.seconds is not None and arguments.seconds < seconds_min:
+        parser.error(f"--seconds must be at least {seconds_min}")
+    return arguments
+
+
+def measure(arguments: argparse.Namespace) -> None:
+    settings = dict(setting.split("=", 1) for setting in arguments.set)
+    for name in arguments.rows:
+        row = ROWS[name]
+        warm_up_seconds = arguments.warm_up or row.warm_up_seconds
+        row = dataclasses.replace(row, warm_up_seconds=warm_up_seconds, seconds=arguments.seconds or row.seconds)
+        [file_system] = section.file_systems_of(row, [arguments.file_system])
+        try:
+            section.repeat(name, Run(row, file_system, paths.MILLRACE, settings), arguments.runs, arguments.other)
+        except RuntimeError as error:
+            sys.exit(f"{name}: {error}")

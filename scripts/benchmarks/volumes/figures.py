@@ -1,0 +1,84 @@
+"""The figures of a run, from its samples."""
+
+import itertools
+import os
+import statistics
+
+from benchmarks.volumes.rows import COMMIT, RATE, SETTLING, SHARE, Row
+from benchmarks.volumes.samples import PURPOSES, BrokerSample, CoreSample
+from harness import Fields
+
+# The cores were the limit if all of them together, or one thread, were busy for this share of the time.
+BUSY_SHARE_MAX = 0.85
+SETTLED_SHARE, STEADY_SECONDS, WINDOW_SECONDS = 0.9, 8, 2
+BYTES_PER_BYTE = "bytes per byte"
+# A sample of each broker.
+Samples = list[BrokerSample]
+
+
+def produced_bytes_per_second(before: Samples, after: Samples) -> float:
+    pairs = zip(before, after, strict=True)
+    return sum((last.produced_bytes - first.produced_bytes) / (last.time - first.time) for first, last in pairs)
+
+
+def of_load(row: Row, series: list[Samples]) -> Fields:
+    """The series has an entry for each second. After a change of the limits, the figures are those of its end."""
+    before, after = series[-1 - STEADY_SECONDS if row.changed_volume else 0], series[-1]
+    rate = produced_bytes_per_second(before, after)
+    assert rate, "no record was produced"
+    brokers = [_of_broker(first, last, rate) for first, last in zip(before, after, strict=True)]
+    figures = {RATE: rate / 1e6, COMMIT: statistics.mean(broker[COMMIT] for broker in brokers)}
+    volume = row.changed_volume or row.volume
+    if volume and volume.bytes_per_second:
+        figures[SHARE] = 100 * rate / volume.bytes_per_second
+    if row.changed_volume:
+        figures[SETTLING] = settling_seconds(_rates(series), rate)
+    return {
+        "figures": figures,
+        "brokers": brokers,
+        "rates": [each / 1e6 for each in _rates(series)],
+        "direct_shares": [[sample.direct_share for sample in samples] for samples in zip(*series, strict=True)],
+    }
+
+
+def settling_seconds(rates: list[float], steady_rate: float) -> int:
+    """The first second from which on no window has a mean rate that is too far below the steady one."""
+    starts = range(len(rates) - WINDOW_SECONDS + 1)
+    means = [statistics.mean(rates[start : start + WINDOW_SECONDS]) for start in starts]
+    return max((start + 1 for start in starts if means[start] < SETTLED_SHARE * steady_rate), default=0)
+
+
+def of_cores(before: CoreSample, after: CoreSample) -> Fields:
+    seconds = after.time - before.time
+    threads = [
+        (used - before.seconds_by_thread.get(thread, 0)) / seconds for thread, used in after.seconds_by_thread.items()
+    ]
+    busy = (after.busy_seconds - before.busy_seconds) / seconds
+    busy_share = busy / len(os.sched_getaffinity(0))
+    return {
+        "machine": busy,
+        "own_processes": sum(threads),
+        "busiest_thread": max(threads),
+        "were_the_limit": max(busy_share, *threads) > BUSY_SHARE_MAX,
+    }
+
+
+def _rates(series: list[Samples]) -> list[float]:
+    return list(itertools.starmap(produced_bytes_per_second, itertools.pairwise(series)))
+
+
+def _of_broker(first: BrokerSample, last: BrokerSample, rate: float) -> dict[str, float]:
+    """Every broker has a replica of every partition, so it stores records at the whole `rate`."""
+    seconds = last.time - first.time
+    stored_bytes = rate * seconds
+    written_bytes = last.written.bytes - first.written.bytes
+    commits = last.commits - first.commits
+    return {
+        BYTES_PER_BYTE: written_bytes / stored_bytes,
+        **{name: (last.bytes_by_purpose[name] - first.bytes_by_purpose[name]) / stored_bytes for name in PURPOSES},
+        "disk MB/s": written_bytes / seconds / 1e6,
+        "IOPS": (last.written.operations - first.written.operations) / seconds,
+        "commits/s": commits / seconds,
+        COMMIT: 1000 * (last.commit_seconds - first.commit_seconds) / max(commits, 1),
+        "cores": (last.cpu_seconds - first.cpu_seconds) / seconds,
+    }

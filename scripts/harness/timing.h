@@ -1,0 +1,47 @@
+/* What the simulated volume and the simulated link share. Times are seconds of the monotonic clock. */
+#include <math.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <time.h>
+
+enum { DEVICE_NICENESS = -15 };
+
+static inline void require(bool has_succeeded, const char *step)
+{
+    if (!has_succeeded) {
+        perror(step);
+        exit(1);
+    }
+}
+
+static inline double now(void)
+{
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    return time.tv_sec + time.tv_nsec / 1e9;
+}
+
+/* A real device does not wait for a core. Without the right to this priority, the simulation is only less exact. */
+static inline void wake_up_on_time(void)
+{
+    prctl(PR_SET_TIMERSLACK, 1);
+    setpriority(PRIO_PROCESS, 0, DEVICE_NICENESS);
+}
+
+/* The deadline may be INFINITY. A negative descriptor has no input. */
+static inline void wait_for_input(int descriptor, double deadline)
+{
+    struct pollfd input = {.fd = descriptor, .events = POLLIN};
+    double seconds = deadline - now();
+    if (isinf(seconds)) {
+        ppoll(&input, 1, NULL, NULL);
+    } else if (seconds > 0) {
+        time_t whole_seconds = seconds;
+        struct timespec timeout = {whole_seconds, (seconds - whole_seconds) * 1e9};
+        ppoll(&input, 1, &timeout, NULL);
+    }
+}
