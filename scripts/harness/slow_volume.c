@@ -199,11 +199,13 @@ int main(int count, char **arguments)
     static _Alignas(struct fuse_in_header) char request[TRANSFER_BYTES_MAX + PAGE_BYTES];
     for (;;) {
         double next_due = complete_due_writes();
-        if (read(fuse, request, sizeof request) >= 0)
+        if (read(fuse, request, sizeof request) >= 0) {
             serve((const void *)request);
-        else if (errno == ENODEV)
+        } else if (errno == ENODEV) {
             return 0;
-        else
+        } else {
+            require(errno == EAGAIN || errno == ENOENT, "read");
             wait_for_input(fuse, next_due);
+        }
     }
 }

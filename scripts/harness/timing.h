@@ -1,14 +1,12 @@
 /* What the simulated volume and the simulated link share. Times are seconds of the monotonic clock. */
 #include <math.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <time.h>
-
-enum { DEVICE_NICENESS = -15 };
 
 static inline void require(bool has_succeeded, const char *step)
 {
@@ -29,7 +27,7 @@ static inline double now(void)
 static inline void wake_up_on_time(void)
 {
     prctl(PR_SET_TIMERSLACK, 1);
-    setpriority(PRIO_PROCESS, 0, DEVICE_NICENESS);
+    sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1});
 }
 
 /* The deadline may be INFINITY. A negative descriptor has no input. */

@@ -32,20 +32,22 @@ def of_load(row: Row, series: list[Samples]) -> Fields:
     if volume and volume.bytes_per_second:
         figures[SHARE] = 100 * rate / volume.bytes_per_second
     if row.changed_volume:
-        figures[SETTLING] = settling_seconds(_rates(series), rate)
+        figures[SETTLING] = settling_seconds(series, rate)
     return {
         "figures": figures,
         "brokers": brokers,
-        "rates": [each / 1e6 for each in _rates(series)],
+        "rates": [produced_bytes_per_second(*pair) / 1e6 for pair in itertools.pairwise(series)],
         "direct_shares": [[sample.direct_share for sample in samples] for samples in zip(*series, strict=True)],
     }
 
 
-def settling_seconds(rates: list[float], steady_rate: float) -> int:
-    """The first second from which on no window has a mean rate that is too far below the steady one."""
-    starts = range(len(rates) - WINDOW_SECONDS + 1)
-    means = [statistics.mean(rates[start : start + WINDOW_SECONDS]) for start in starts]
-    return max((start + 1 for start in starts if means[start] < SETTLED_SHARE * steady_rate), default=0)
+def settling_seconds(series: list[Samples], steady_rate: float) -> float:
+    """The time from which on no window begins whose rate is too far below the steady one."""
+    settled = series[0]
+    for first, second, last in zip(series, series[1:], series[WINDOW_SECONDS:], strict=False):
+        if produced_bytes_per_second(first, last) < SETTLED_SHARE * steady_rate:
+            settled = second
+    return settled[0].time - series[0][0].time
 
 
 def of_cores(before: CoreSample, after: CoreSample) -> Fields:
@@ -61,10 +63,6 @@ def of_cores(before: CoreSample, after: CoreSample) -> Fields:
         "busiest_thread": max(threads),
         "were_the_limit": max(busy_share, *threads) > BUSY_SHARE_MAX,
     }
-
-
-def _rates(series: list[Samples]) -> list[float]:
-    return list(itertools.starmap(produced_bytes_per_second, itertools.pairwise(series)))
 
 
 def _of_broker(first: BrokerSample, last: BrokerSample, rate: float) -> dict[str, float]:

@@ -26,14 +26,13 @@ from harness.plugin.isolation import NAMESPACES, WITH_LOOPBACK
 from harness.random_pauses import random_pauses
 
 TOPIC, PARTITIONS = "load", 100
+LOAD_SECONDS_MAX = 3600
 SMALL_TOPIC, SMALL_PARTITIONS = "small", 12
 SMALL_RECORDS_PER_SECOND = 100
 # With this many connections, a record rarely waits for an earlier one.
 SMALL_LOAD = f"--rate {SMALL_RECORDS_PER_SECOND} --arrivals poisson --record-size 1024 --producers 20 -P linger.ms=0"
 # A small journal wraps around during the warm-up.
 SETTINGS = {"millrace.journal.bytes": 16 * MIB, "millrace.tail.bytes": 256 * MIB}
-# A simulated volume needs little memory for zeros. Nothing is compressed, so the brokers do the same work.
-GENERATOR_OPTIONS = ["--content", "zeros", "--threads", "1"]
 # Stalls are left out, because pauses and a busy machine cause many.
 WARNING, WARNINGS_MAX = " WARN (?!millrace::stall)", 3
 REQUEST_FILE, RESULT_FILE = "request.pickle", "result.json"
@@ -94,14 +93,16 @@ def _apply_load(cluster: Cluster, row: Row) -> Fields:
 
         def start_generator(topic: str, seconds: int, options: list[str]) -> subprocess.Popen[bytes]:
             times = ["--warm-up", f"{row.warm_up_seconds}s", "--duration", f"{seconds}s", "--give-up", "60s"]
-            command = cluster.bench_command(*options, "--topic", topic, *GENERATOR_OPTIONS, *times)
+            command = cluster.bench_command(*options, "--topic", topic, "--threads", 1, *times)
             generator = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE))
             stack.callback(generator.kill)
             return generator
 
         options = options_of(row.load)
         options[options.index("--producers") + 1] = str(row.producers)
-        load = start_generator(TOPIC, row.seconds + 1, options)  # it outlasts the last sample
+        if row.volume:  # it needs little memory for zeros, and nothing compresses them
+            options += ["--content", "zeros"]
+        load = start_generator(TOPIC, LOAD_SECONDS_MAX, options)
         small = start_generator(SMALL_TOPIC, row.seconds, SMALL_LOAD.split()) if row.has_small_producer else None
         if row.has_pauses:
             for node in cluster.nodes:
@@ -111,18 +112,20 @@ def _apply_load(cluster: Cluster, row: Row) -> Fields:
             for node in cluster.nodes:
                 node.volume.set_limits(row.changed_volume)
         result = _observe(cluster, row)
-        _report_of(load)
         if small:
             report = _report_of(small)
             result["figures"] |= {SMALL_P50: p50_ms(report), "small producer's p99, ms": p99_ms(report)}
+        assert load.poll() is None, f"the load has ended early: {_report_of(load)}"
         return result
 
 
 def _observe(cluster: Cluster, row: Row) -> Fields:
     cores_before = sample_cores()
     series = []
-    for second in range(row.seconds + 1):
-        time.sleep(max(0, cores_before.time + second - time.monotonic()))
+    due = cores_before.time
+    for _ in range(row.seconds + 1):
+        time.sleep(max(0, due - time.monotonic()))
+        due = time.monotonic() + 1  # after a late sample, the next period is no shorter
         series.append([sample_broker(node, TOPIC) for node in cluster.nodes])
     cores = figures.of_cores(cores_before, sample_cores())
     warnings = [f"{node.name}: {line}" for node in cluster.nodes for line in node.log_lines(WARNING)[-WARNINGS_MAX:]]
