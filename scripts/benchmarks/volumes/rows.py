@@ -40,7 +40,7 @@ BESIDE_BULK = Row(
     volume(125, 3000, latency_ms=2),
     (SMALL_P50, SHARE),
     load="large",
-    producers=4,
+    producers=12,
     shards=2,
     has_small_producer=True,
     warm_up_seconds=8,
