@@ -52,7 +52,7 @@ ROWS = {
     "small-1": dataclasses.replace(BESIDE_BULK, replicas=1),
     "small-3": BESIDE_BULK,
     "commit": dataclasses.replace(
-        BESIDE_BULK, volume=volume(60, 3000), figures=(COMMIT, SHARE), producers=24, replicas=1, shards=32
+        BESIDE_BULK, volume=volume(60, 3000), figures=(COMMIT, SMALL_P50), producers=24, replicas=1, shards=32
     ),
     "default-32": Row("`default`", NARROW),
     "default-96": Row("`default`", NARROW, producers=96),

@@ -31,8 +31,8 @@ SMALL_TOPIC, SMALL_PARTITIONS = "small", 12
 SMALL_RECORDS_PER_SECOND = 100
 # With this many connections, a record rarely waits for an earlier one.
 SMALL_LOAD = f"--rate {SMALL_RECORDS_PER_SECOND} --arrivals poisson --record-size 1024 --producers 20 -P linger.ms=0"
-# A small journal wraps around during the warm-up.
-SETTINGS = {"millrace.journal.bytes": 16 * MIB, "millrace.tail.bytes": 256 * MIB}
+# In total over all shards. A smaller journal would grow during the run, which takes seconds of a volume's bandwidth.
+JOURNALS_BYTES, TAIL_BYTES = 256 * MIB, 256 * MIB
 # Stalls are left out, because pauses and a busy machine cause many.
 WARNING, WARNINGS_MAX = " WARN (?!millrace::stall)", 3
 REQUEST_FILE, RESULT_FILE = "request.pickle", "result.json"
@@ -79,7 +79,8 @@ def _start(cluster: Cluster, run: Run) -> None:
         node = cluster.add(limits=Limits(disk=disk))
         node.binary = run.binary
         replicate_over_link(node)
-    cluster.start(shards=row.shards, settings={**SETTINGS, **run.settings})
+    sizes = {"millrace.journal.bytes": JOURNALS_BYTES // row.shards, "millrace.tail.bytes": TAIL_BYTES}
+    cluster.start(shards=row.shards, settings={**sizes, **run.settings})
     cluster.admin.create_topic(TOPIC, PARTITIONS)
     if row.has_small_producer:
         cluster.admin.create_topic(SMALL_TOPIC, SMALL_PARTITIONS)

@@ -8,7 +8,7 @@ import pytest
 from harness import MIB, Limits, SlowVolume, wait_until
 from harness.long_link import long_link, replicate_over_link
 
-VOLUME = SlowVolume(bytes_per_second=15_000_000, iops=6000, file_system="xfs", latency_seconds=0.001)
+VOLUME = SlowVolume(bytes_per_second=15_000_000, iops=6000, latency_seconds=0.001)
 ROUND_TRIP_SECONDS = 0.001
 LOAD = ["--closed", "--record-size", 1024, "--producers", 32, "--outstanding", 5, "--threads", 1, "--content", "zeros"]
 WARM_UP_SECONDS, LOAD_SECONDS_MAX = 20, 300
@@ -28,9 +28,11 @@ def test_default_batches_are_written_about_once_if_iops_are_to_spare(cluster):
 
     with long_link(ROUND_TRIP_SECONDS):
         for _ in range(3):
-            replicate_over_link(cluster.add(limits=Limits(disk=VOLUME)))
-        nodes = cluster.start(shards=4, settings={"millrace.journal.bytes": 16 * MIB})
+            replicate_over_link(cluster.add(limits=Limits(disk=SlowVolume(file_system="xfs"))))
+        nodes = cluster.start(shards=4, settings={"millrace.journal.bytes": 64 * MIB})
         cluster.admin.create_topic("events", 100)
+        for node in nodes:
+            node.volume.set_limits(VOLUME)
         command = cluster.bench_command(*LOAD, "--topic", "events", "--duration", f"{LOAD_SECONDS_MAX}s")
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as generator:
             try:
