@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use runtime::timeline::{Timeline, time_for};
 use runtime::{clock, tasks};
 
 use crate::pacing::DiskPacer;
@@ -57,7 +58,7 @@ pub struct Throttle {
     /// The value of `rate` since `begun`.
     bytes_per_second: f64,
     begun: Duration,
-    spent: f64,
+    spent: Timeline,
     /// Bytes that have not been reported to the disk's pacer.
     unreported: usize,
 }
@@ -69,7 +70,7 @@ impl Throttle {
             bytes_per_second: rate.get(),
             rate,
             begun: clock::monotonic(),
-            spent: 0.0,
+            spent: Timeline::default(),
             unreported: 0,
         }
     }
@@ -81,7 +82,8 @@ impl Throttle {
         if self.unreported >= REPORTED_BYTES_MIN {
             yield_to_producers(disk, std::mem::take(&mut self.unreported)).await;
         }
-        self.spent += bytes.saturating_mul(sharers) as f64;
+        let time = time_for(bytes.saturating_mul(sharers) as f64, self.bytes_per_second);
+        self.spent.reserve(time, self.begun, Duration::MAX);
         while let Some(ahead) = self.ahead() {
             tasks::sleep(ahead.min(SLEEP_MAX)).await;
         }
@@ -89,12 +91,13 @@ impl Throttle {
 
     /// How far the work is ahead of its rate, if that is too far. A new rate starts without debt or credit.
     fn ahead(&mut self) -> Option<Duration> {
-        let (rate, now) = (self.rate.get(), clock::monotonic());
+        let rate = self.rate.get();
+        let now = clock::monotonic();
         if rate.to_bits() != self.bytes_per_second.to_bits() {
-            (self.bytes_per_second, self.begun, self.spent) = (rate, now, 0.0);
+            self.bytes_per_second = rate;
+            self.begun = now;
+            self.spent.release(Duration::MAX, now);
         }
-        let due = Duration::try_from_secs_f64(self.spent / rate);
-        let due = self.begun.saturating_add(due.unwrap_or(Duration::MAX));
-        Some(due.saturating_sub(now)).filter(|ahead| *ahead > AHEAD)
+        Some(self.spent.free_from().saturating_sub(now)).filter(|ahead| *ahead > AHEAD)
     }
 }

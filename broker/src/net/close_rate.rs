@@ -2,8 +2,9 @@
 //!
 //! A client that exits may close thousands of connections, and requests must not wait behind those.
 
-use std::cell::Cell;
 use std::time::Duration;
+
+use runtime::timeline::Timeline;
 
 /// Closing a connection takes about a quarter of this.
 const INTERVAL: Duration = Duration::from_micros(200);
@@ -13,19 +14,16 @@ const BURST: Duration = Duration::from_millis(10);
 const DELAY_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub(super) struct CloseRate {
-    reserved_until: Cell<Duration>,
-}
+pub(super) struct CloseRate(Timeline);
 
 impl CloseRate {
     /// Returns when a connection should close, unless that is now.
     pub(super) fn reserve(&self, now: Duration) -> Option<Duration> {
-        let until = self.reserved_until.get().max(now) + INTERVAL;
-        let due = until.saturating_sub(BURST);
-        if due > now + DELAY_MAX {
+        if self.0.free_from() + INTERVAL > now + BURST + DELAY_MAX {
             return None;
         }
-        self.reserved_until.set(until);
+        let end = self.0.reserve(INTERVAL, now, Duration::MAX) + INTERVAL;
+        let due = end.saturating_sub(BURST);
         (due > now).then_some(due)
     }
 }

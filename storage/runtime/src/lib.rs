@@ -10,5 +10,6 @@ pub mod prefetch;
 pub mod ring;
 pub mod tasks;
 pub mod thread_times;
+pub mod timeline;
 mod timers;
 pub mod watermark;

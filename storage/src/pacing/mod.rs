@@ -28,6 +28,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use async_lock::Mutex;
+use runtime::timeline::{Timeline, nanos};
 use siphasher::sip::SipHasher13;
 
 pub(crate) use self::direct::{DirectWrites, MEDIUM_BYTES_MIN};
@@ -40,7 +41,7 @@ use self::in_flight::InFlight;
 use self::operation_limit::OperationLimit;
 use self::policy::{Policy, Rates, Resource, Window};
 use self::queue_limit::{Interval, QueueLimit};
-use self::timeline::{AtomicRate, CoveredTime, Minimum, Timeline, nanos};
+use self::timeline::{AtomicRate, CoveredTime, Minimum};
 
 /// How often the limit of bytes in flight changes.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(50);

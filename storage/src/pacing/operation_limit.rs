@@ -8,8 +8,10 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use runtime::timeline::Timeline;
+
 use super::COMMIT_WAIT_MAX;
-use super::timeline::{AtomicRate, Timeline};
+use super::timeline::AtomicRate;
 
 /// Cloud volumes count a larger write as several operations of this size.
 pub(crate) const OPERATION_BYTES: u64 = 256 * 1024;

@@ -4,34 +4,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Gives out consecutive time slots, in the order of the requests.
-#[derive(Debug, Default)]
-pub(super) struct Timeline {
-    free_from_nanos: AtomicU64,
-}
-
-impl Timeline {
-    /// Takes the next `time`, but none beyond `end_max`. Returns its start.
-    pub(super) fn reserve(&self, time: Duration, now: Duration, end_max: Duration) -> Duration {
-        let advance = |free_from: u64| {
-            let end = free_from.max(nanos(now)).saturating_add(nanos(time));
-            end.min(nanos(end_max)).max(free_from)
-        };
-        Duration::from_nanos(self.free_from_nanos.update(Relaxed, Relaxed, advance)).max(now)
-    }
-
-    /// Returns `time`, but none before `end_min`.
-    pub(super) fn release(&self, time: Duration, end_min: Duration) {
-        self.free_from_nanos.update(Relaxed, Relaxed, |free_from| {
-            let without = free_from.saturating_sub(nanos(time));
-            without.max(nanos(end_min)).min(free_from)
-        });
-    }
-
-    pub(super) fn free_from(&self) -> Duration {
-        Duration::from_nanos(self.free_from_nanos.load(Relaxed))
-    }
-}
+use runtime::timeline::nanos;
 
 /// The time that intervals cover. They are added as they end, and overlaps count once.
 #[derive(Debug, Default)]
@@ -90,8 +63,4 @@ impl AtomicRate {
     pub(super) fn set(&self, rate: Option<f64>) {
         self.0.store(rate.unwrap_or(0.0).to_bits(), Relaxed);
     }
-}
-
-pub(super) fn nanos(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

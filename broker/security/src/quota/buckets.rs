@@ -45,7 +45,7 @@ impl Buckets {
         if buckets.len() > self.sweep_threshold {
             let has_room = buckets.len() < BUCKETS_MAX;
             buckets.retain(|_, bucket| {
-                Arc::strong_count(bucket) > 1 || (has_room && !bucket.is_full(burst, now))
+                Arc::strong_count(bucket) > 1 || (has_room && !bucket.is_full(now))
             });
             self.sweep_threshold = 2 * buckets.len();
         }

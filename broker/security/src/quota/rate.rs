@@ -1,5 +1,4 @@
-//! A rate limit shared by many threads: a token bucket in one atomic value, which is the time at which all usage so
-//! far is paid off. Pure.
+//! A quota's rate limit, which many threads share: a token bucket. Pure.
 //!
 //! An initial burst is throttled for as long as in Kafka. After it a client proceeds evenly, whereas Kafka's
 //! windows make it stop and go.
@@ -14,42 +13,26 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use runtime::timeline::{Timeline, time_for};
+
 use super::turns::Turns;
 
-/// Both numbers are the bits of an `f64`.
-#[derive(Debug)]
+/// The longest throttle time that a response can express.
+const DEBT_MAX: Duration = Duration::from_secs(i32::MAX as u64 / 1000);
+
+#[derive(Debug, Default)]
 pub struct Bucket {
-    /// In seconds of the monotonic clock.
-    paid_until: AtomicU64,
-    /// The limit that was last applied to the bucket.
+    /// It is free from the time at which the bucket is full again.
+    usage: Timeline,
+    /// The bits of the `f64` limit that was last applied to the bucket.
     limit: AtomicU64,
     turns: Mutex<Turns>,
 }
 
-impl Default for Bucket {
-    fn default() -> Self {
-        Self {
-            paid_until: f64::MIN.to_bits().into(),
-            limit: 0.into(),
-            turns: Mutex::default(),
-        }
-    }
-}
-
 impl Bucket {
-    fn paid_until(&self) -> f64 {
-        f64::from_bits(self.paid_until.load(Relaxed))
-    }
-
-    fn change(&self, change: impl Fn(f64) -> f64) {
-        self.paid_until.update(Relaxed, Relaxed, |bits| {
-            change(f64::from_bits(bits)).to_bits()
-        });
-    }
-
     /// Whether the bucket is full, and so equivalent to a new one.
-    pub fn is_full(&self, burst: Duration, now: Duration) -> bool {
-        self.paid_until() <= now.as_secs_f64() - burst.as_secs_f64()
+    pub fn is_full(&self, now: Duration) -> bool {
+        self.usage.free_from() <= now
     }
 }
 
@@ -65,10 +48,12 @@ pub struct Rate {
 impl Rate {
     /// If the limit is higher than the bucket's previous one, the existing debt shrinks in proportion.
     pub fn new(bucket: Arc<Bucket>, limit: f64, burst: Duration, now: Duration) -> Self {
-        let (limit, now) = (limit.max(f64::EPSILON), now.as_secs_f64());
+        let limit = limit.max(f64::EPSILON);
         let before = f64::from_bits(bucket.limit.swap(limit.to_bits(), Relaxed));
         if before < limit {
-            bucket.change(|paid| paid.min(now + (paid - now).max(0.0) * before / limit));
+            let debt = bucket.usage.free_from().saturating_sub(now + burst);
+            let forgiven = debt.mul_f64(1.0 - before / limit);
+            bucket.usage.release(forgiven, now + burst);
         }
         Self {
             bucket,
@@ -77,18 +62,21 @@ impl Rate {
         }
     }
 
-    /// Records usage, and returns the resulting throttle time.
+    /// Records usage, or refunds a negative amount, and returns the resulting throttle time.
     pub fn take(&self, amount: f64, now: Duration) -> Duration {
-        let earliest = now.as_secs_f64() - self.burst.as_secs_f64();
-        self.bucket
-            .change(|paid| paid.max(earliest) + amount / self.limit);
+        let time = time_for(amount.abs(), self.limit);
+        if amount < 0.0 {
+            self.bucket.usage.release(time, now);
+        } else {
+            self.bucket.usage.reserve(time, now, Duration::MAX);
+        }
         self.debt(now)
     }
 
-    /// The time until usage is within the limit again, capped at what a response can express.
+    /// The time until usage is within the limit again.
     pub fn debt(&self, now: Duration) -> Duration {
-        let seconds = self.bucket.paid_until() - now.as_secs_f64();
-        Duration::from_secs_f64(seconds.clamp(0.0, f64::from(i32::MAX / 1000)))
+        let full_at = self.bucket.usage.free_from();
+        full_at.saturating_sub(now + self.burst).min(DEBT_MAX)
     }
 
     /// Whether a connection that has been refused since `since` is served although there is a debt.
@@ -100,8 +88,8 @@ impl Rate {
 
     /// Forgives the debt beyond one burst. For clients that are throttled for less than their debt.
     pub fn bound_debt(&self, now: Duration) {
-        self.bucket
-            .change(|paid| paid.min((now + self.burst).as_secs_f64()));
+        let end = now + 2 * self.burst;
+        self.bucket.usage.release(Duration::MAX, end);
     }
 }
 
