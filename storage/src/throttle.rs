@@ -1,16 +1,18 @@
 //! Throttles background work to its configured rate, and to what producers leave of the disk. Shell.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use runtime::timeline::{Timeline, time_for};
+use runtime::timeline::{RateLimiter, time_for};
 use runtime::{clock, tasks};
 
 use crate::pacing::DiskPacer;
 
 /// How far the work may run ahead of its rate before it sleeps.
 const AHEAD: Duration = Duration::from_millis(20);
+
+/// Work that has fallen behind its rate may catch up by this much.
+const BEHIND: Duration = Duration::from_secs(1);
 
 /// Throttled work notices a change of its rate after this time at the latest.
 const SLEEP_MAX: Duration = Duration::from_millis(250);
@@ -32,33 +34,29 @@ pub fn background_delay(disk: &DiskPacer, bytes: usize) -> Duration {
     disk.reserve_background(bytes, now) - now
 }
 
-/// Bytes per second, at least 1. A clone on another thread can change it while the work runs.
+/// The bytes per second of one run, at least 1. A clone on another thread can change it while the work runs.
 #[derive(Debug, Clone)]
-pub struct SharedRate(Arc<AtomicU64>);
+pub struct SharedRate(Arc<RateLimiter>);
 
 impl SharedRate {
     #[must_use]
     pub fn new(bytes_per_second: f64) -> Self {
-        Self(Arc::new(AtomicU64::new(bytes_per_second.to_bits())))
+        let rate = Self(Arc::default());
+        rate.set(bytes_per_second);
+        rate
     }
 
     pub fn set(&self, bytes_per_second: f64) {
-        self.0.store(bytes_per_second.to_bits(), Ordering::Relaxed);
-    }
-
-    fn get(&self) -> f64 {
-        f64::from_bits(self.0.load(Ordering::Relaxed)).max(1.0)
+        let now = clock::monotonic();
+        self.0.set_rate(bytes_per_second.max(1.0), now);
     }
 }
 
 /// A rate limiter for one run of background work.
 #[derive(Debug)]
 pub struct Throttle {
-    rate: SharedRate,
-    /// The value of `rate` since `begun`.
-    bytes_per_second: f64,
+    limiter: Arc<RateLimiter>,
     begun: Duration,
-    spent: Timeline,
     /// Bytes that have not been reported to the disk's pacer.
     unreported: usize,
 }
@@ -67,10 +65,8 @@ impl Throttle {
     #[must_use]
     pub fn new(rate: SharedRate) -> Self {
         Self {
-            bytes_per_second: rate.get(),
-            rate,
+            limiter: rate.0,
             begun: clock::monotonic(),
-            spent: Timeline::default(),
             unreported: 0,
         }
     }
@@ -82,22 +78,13 @@ impl Throttle {
         if self.unreported >= REPORTED_BYTES_MIN {
             yield_to_producers(disk, std::mem::take(&mut self.unreported)).await;
         }
-        let time = time_for(bytes.saturating_mul(sharers) as f64, self.bytes_per_second);
-        self.spent.reserve(time, self.begun, Duration::MAX);
-        while let Some(ahead) = self.ahead() {
-            tasks::sleep(ahead.min(SLEEP_MAX)).await;
+        let time = time_for(bytes.saturating_mul(sharers) as f64, self.limiter.rate());
+        let mut now = clock::monotonic();
+        let earliest = now.saturating_sub(BEHIND).max(self.begun);
+        self.limiter.usage.reserve(time, earliest, Duration::MAX);
+        while self.limiter.debt(now) > AHEAD {
+            tasks::sleep(self.limiter.debt(now).min(SLEEP_MAX)).await;
+            now = clock::monotonic();
         }
-    }
-
-    /// How far the work is ahead of its rate, if that is too far. A new rate starts without debt or credit.
-    fn ahead(&mut self) -> Option<Duration> {
-        let rate = self.rate.get();
-        let now = clock::monotonic();
-        if rate.to_bits() != self.bytes_per_second.to_bits() {
-            self.bytes_per_second = rate;
-            self.begun = now;
-            self.spent.release(Duration::MAX, now);
-        }
-        Some(self.spent.free_from().saturating_sub(now)).filter(|ahead| *ahead > AHEAD)
     }
 }

@@ -39,6 +39,38 @@ impl Timeline {
     }
 }
 
+/// A timeline with a rate that may change while work waits. It has no limit until a rate is set.
+#[derive(Debug, Default)]
+pub struct RateLimiter {
+    pub usage: Timeline,
+    /// The bits of an `f64`, which is 0 if there is no limit.
+    per_second: AtomicU64,
+}
+
+impl RateLimiter {
+    /// If the rate rises, what is reserved beyond `paid_until` shrinks in proportion.
+    pub fn set_rate(&self, per_second: f64, paid_until: Duration) {
+        let before = f64::from_bits(self.per_second.swap(per_second.to_bits(), Relaxed));
+        if before < per_second {
+            let forgiven = self.debt(paid_until).mul_f64(1.0 - before / per_second);
+            self.usage.release(forgiven, paid_until);
+        }
+    }
+
+    pub fn rate(&self) -> f64 {
+        match self.per_second.load(Relaxed) {
+            0 => f64::INFINITY,
+            bits => f64::from_bits(bits),
+        }
+    }
+
+    /// How far the reservations reach beyond `now`.
+    #[inline]
+    pub fn debt(&self, now: Duration) -> Duration {
+        self.usage.free_from().saturating_sub(now)
+    }
+}
+
 /// The time that `amount` takes at a rate.
 #[inline]
 #[expect(

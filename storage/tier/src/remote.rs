@@ -101,8 +101,8 @@ impl Remote {
             cache: Cache::new(options.memory_bytes, spill),
             copying: Semaphore::new(options.memory_bytes.div_ceil(BYTES_FOR_A_COPY)),
             searching: Arc::new(Semaphore::new(CONCURRENT_SEARCHES_MAX)),
-            uploads: TransferThrottle::unlimited(),
-            downloads: TransferThrottle::unlimited(),
+            uploads: TransferThrottle::default(),
+            downloads: TransferThrottle::default(),
         };
         bucket
             .key(&Segment::default(), LOG)

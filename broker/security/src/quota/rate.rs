@@ -8,12 +8,10 @@
     reason = "only a fetch that its quota has refused takes the lock, for a few instructions"
 )]
 
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use runtime::timeline::{Timeline, time_for};
+use runtime::timeline::{RateLimiter, time_for};
 
 use super::turns::Turns;
 
@@ -22,17 +20,15 @@ const DEBT_MAX: Duration = Duration::from_secs(i32::MAX as u64 / 1000);
 
 #[derive(Debug, Default)]
 pub struct Bucket {
-    /// It is free from the time at which the bucket is full again.
-    usage: Timeline,
-    /// The bits of the `f64` limit that was last applied to the bucket.
-    limit: AtomicU64,
+    /// Its debt is the time until the bucket is full again.
+    limiter: RateLimiter,
     turns: Mutex<Turns>,
 }
 
 impl Bucket {
     /// Whether the bucket is full, and so equivalent to a new one.
     pub fn is_full(&self, now: Duration) -> bool {
-        self.usage.free_from() <= now
+        self.limiter.debt(now).is_zero()
     }
 }
 
@@ -49,12 +45,7 @@ impl Rate {
     /// If the limit is higher than the bucket's previous one, the existing debt shrinks in proportion.
     pub fn new(bucket: Arc<Bucket>, limit: f64, burst: Duration, now: Duration) -> Self {
         let limit = limit.max(f64::EPSILON);
-        let before = f64::from_bits(bucket.limit.swap(limit.to_bits(), Relaxed));
-        if before < limit {
-            let debt = bucket.usage.free_from().saturating_sub(now + burst);
-            let forgiven = debt.mul_f64(1.0 - before / limit);
-            bucket.usage.release(forgiven, now + burst);
-        }
+        bucket.limiter.set_rate(limit, now + burst);
         Self {
             bucket,
             limit,
@@ -66,17 +57,16 @@ impl Rate {
     pub fn take(&self, amount: f64, now: Duration) -> Duration {
         let time = time_for(amount.abs(), self.limit);
         if amount < 0.0 {
-            self.bucket.usage.release(time, now);
+            self.bucket.limiter.usage.release(time, now);
         } else {
-            self.bucket.usage.reserve(time, now, Duration::MAX);
+            self.bucket.limiter.usage.reserve(time, now, Duration::MAX);
         }
         self.debt(now)
     }
 
     /// The time until usage is within the limit again.
     pub fn debt(&self, now: Duration) -> Duration {
-        let full_at = self.bucket.usage.free_from();
-        full_at.saturating_sub(now + self.burst).min(DEBT_MAX)
+        self.bucket.limiter.debt(now + self.burst).min(DEBT_MAX)
     }
 
     /// Whether a connection that has been refused since `since` is served although there is a debt.
@@ -89,7 +79,7 @@ impl Rate {
     /// Forgives the debt beyond one burst. For clients that are throttled for less than their debt.
     pub fn bound_debt(&self, now: Duration) {
         let end = now + 2 * self.burst;
-        self.bucket.usage.release(Duration::MAX, end);
+        self.bucket.limiter.usage.release(Duration::MAX, end);
     }
 }
 
