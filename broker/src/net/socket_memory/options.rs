@@ -12,7 +12,7 @@ use super::rules::Position;
 use crate::net::send_buffer::KERNEL_FACTOR;
 
 const SO_MEMINFO: c_int = 55;
-/// From Linux 5.14 on, this says which buffers have an explicit size.
+/// From Linux 5.14 on, this says which buffers the kernel must not resize.
 const SO_BUF_LOCK: c_int = 72;
 const RECEIVE_LOCK: c_int = 2;
 /// More than the initial buffer, so that the rate can rise again.
@@ -51,8 +51,12 @@ pub(super) fn explicit_bytes_max() -> io::Result<usize> {
     socket.recv_buffer_size()
 }
 
-/// Keeps the receive buffer at its size. Returns false if that is too large to be set.
+/// Keeps the receive buffer at its size. An older kernel needs an explicit size for that, and this returns false if the
+/// buffer is too large for one.
 pub(super) fn stop_growth(stream: BorrowedFd<'_>, explicit_bytes_max: usize) -> io::Result<bool> {
+    if let Ok([locks]) = get::<c_int, 1>(stream, libc::SOL_SOCKET, SO_BUF_LOCK) {
+        return set(stream, SO_BUF_LOCK, locks | RECEIVE_LOCK).map(|()| true);
+    }
     let socket = SockRef::from(&stream);
     let bytes = socket.recv_buffer_size()?;
     if bytes > explicit_bytes_max {
@@ -127,4 +131,21 @@ fn set(stream: BorrowedFd<'_>, option: c_int, value: c_int) -> io::Result<()> {
     (result == 0)
         .then_some(())
         .ok_or_else(io::Error::last_os_error)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::AsFd as _;
+
+    use super::*;
+
+    #[test]
+    fn a_buffer_beyond_the_largest_explicit_size_stops_growing_if_the_kernel_can_lock_it() {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        let locks = || get::<c_int, 1>(socket.as_fd(), libc::SOL_SOCKET, SO_BUF_LOCK).ok();
+        let bytes = socket.recv_buffer_size().unwrap();
+        let is_stopped = stop_growth(socket.as_fd(), bytes - 1).unwrap();
+        assert_eq!(is_stopped.then_some([RECEIVE_LOCK]), locks());
+        assert_eq!(socket.recv_buffer_size().unwrap(), bytes);
+    }
 }
