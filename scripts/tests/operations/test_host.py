@@ -40,6 +40,7 @@ def test_the_limits_of_a_disk_are_found(cluster, seconds, share_min):
     for direction in ("write", "read"):
         assert share_min < found[f"{direction} bandwidth"] * 1e6 / BYTES_PER_SECOND < 1.3, found
         assert share_min < found[f"{direction} IOPS"] / IOPS < 1.3, found
+    assert found["shards"] == 1
     assert 0 < found["sync latency p50"] <= found["sync latency p99"]
     assert found["small batches"] <= found["default batches"] <= found["large batches"] == found["write bandwidth"]
     assert "warning" not in result.stderr

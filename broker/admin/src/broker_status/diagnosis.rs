@@ -21,6 +21,12 @@ const QUOTA_USED_MIN: f64 = 0.5;
 const DISK_SATURATED: f64 = 0.6;
 /// With writes of this mean size a disk lacks bandwidth. The pacer cannot tell, because it varies only smaller writes.
 const LARGE_WRITE_BYTES: f64 = 65_536.0;
+/// Writes below this mean size are mostly commits that fewer shards would combine.
+const SMALL_WRITE_BYTES: f64 = 16_384.0;
+/// A busy shard commits about this often in a second, if a write takes a millisecond or two.
+pub const WRITES_PER_SHARD: u32 = 500;
+/// Advice on the number of shards keeps each of them below this part of a core.
+const SHARD_CPU_TARGET: f64 = 0.5;
 /// A partition is hot if it has this part of its shard's traffic, and `HOT_FACTOR` times that of an average other shard.
 const HOT_SHARE: f64 = 0.5;
 const HOT_FACTOR: f64 = 2.0;
@@ -199,10 +205,16 @@ fn disk(load: &Load, disk: &DiskLoad) -> Option<Limit> {
             "the disk's bandwidth, add disks or brokers, or set compression.type on the producers";
         (LimitKind::DiskBandwidth, "is short of bandwidth", remedy)
     };
-    let advice = match tiny_batches(load) {
+    let mut advice = match tiny_batches(load) {
         Some(batching) => format!("{batching}, or raise {remedy}."),
         None => format!("Raise {remedy}."),
     };
+    if let Some(shards) = fewer_shards(load, disk).filter(|_| kind == LimitKind::DiskIops) {
+        advice = format!(
+            "Each of the {} shards commits to its own journal, which is too many for this disk: set millrace.shards={shards}. {advice}",
+            load.shards.len()
+        );
+    }
     let partition = load.partitions.iter().find(|it| writes(&it.per_second));
     let client = load.clients.iter().find(|it| writes(&it.per_second));
     Some(Limit {
@@ -216,6 +228,16 @@ fn disk(load: &Load, disk: &DiskLoad) -> Option<Limit> {
         ),
         advice,
     })
+}
+
+/// The number of shards that suits a disk without spare IOPS, if the broker has more and their CPU time allows it.
+fn fewer_shards(load: &Load, disk: &DiskLoad) -> Option<f64> {
+    let has_small_writes = disk.bytes_per_second < SMALL_WRITE_BYTES * disk.writes_per_second;
+    let cpu: f64 = load.shards.iter().map(|shard| shard.cpu).sum();
+    let for_cpu = (cpu / SHARD_CPU_TARGET).ceil();
+    let for_disk = (disk.writes_per_second / f64::from(WRITES_PER_SHARD)).floor();
+    let shards = for_disk.max(for_cpu).max(1.0);
+    (has_small_writes && shards < load.shards.len() as f64).then_some(shards)
 }
 
 fn writes(traffic: &Traffic) -> bool {

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result};
 use client::ConnectionError;
 
-pub use self::diagnosis::diagnose;
+pub use self::diagnosis::{WRITES_PER_SHARD, diagnose};
 pub use self::health_facts::{HealthFacts, UnavailablePartitions};
 pub use self::load::{
     ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, ShardLoad, ShardStall, SlowFollower,

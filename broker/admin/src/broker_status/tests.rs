@@ -172,6 +172,26 @@ fn a_saturated_disk_is_named_with_what_it_lacks() {
 }
 
 #[test]
+fn shards_that_are_too_many_for_the_iops_are_named_with_a_setting() {
+    let advice = |shards: usize, cpu: f64, write_bytes: f64| {
+        let mut load = short_of(even(), 0.0, 1.0);
+        let shard = ShardLoad {
+            busy: cpu,
+            cpu,
+            ..load.shards[0].clone()
+        };
+        load.shards = vec![shard; shards];
+        load.disks[0].writes_per_second = 3000.0;
+        load.disks[0].bytes_per_second = 3000.0 * write_bytes;
+        diagnose(&load).remove(0).advice
+    };
+    assert!(advice(32, 0.05, 5000.0).contains("set millrace.shards=6."));
+    assert!(advice(32, 0.25, 5000.0).contains("set millrace.shards=16."));
+    assert!(!advice(6, 0.05, 5000.0).contains("millrace.shards"));
+    assert!(!advice(32, 0.05, 30_000.0).contains("millrace.shards"));
+}
+
+#[test]
 fn a_cpu_quota_explains_busy_shards_and_slow_writes() {
     let load = with_quota(short_of(busy(even(), &[0, 1], 0.3), 1.0, 0.0), 1.0, 0.9);
     assert_limit(&load, LimitKind::CpuQuota, "1.00 cores", "CPU limit");

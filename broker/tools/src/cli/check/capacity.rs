@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use admin::broker_status::WRITES_PER_SHARD;
 use admin::views::Table;
 use serde_json::{Value, json};
 
@@ -45,7 +46,20 @@ impl Measurement {
         Some((sync.as_secs_f64() * 1e5).round() / 100.0)
     }
 
-    pub(super) fn table(&self) -> Table {
+    /// The shards whose commits the IOPS cover, and the advice for a machine with this many cores.
+    fn shards_row(&self, cores: u32) -> Value {
+        let shards = (self.writes / u64::from(WRITES_PER_SHARD)).max(1);
+        let note = if shards < u64::from(cores) {
+            format!(
+                "the {cores} shards of this machine are too many for these IOPS if records have keys, since each commits to its own journal; set millrace.shards={shards}, or raise the IOPS"
+            )
+        } else {
+            format!("the IOPS suffice for the {cores} shards of this machine")
+        };
+        json!(["shards", shards, "at most", note])
+    }
+
+    pub(super) fn table(&self, cores: u32) -> Table {
         let rate = |name: &str, bytes: u64, note: &str| -> Value {
             json!([name, (bytes as f64 / 1e5).round() / 10.0, "MB/s", note])
         };
@@ -91,6 +105,7 @@ impl Measurement {
                 "the estimate for less than 8 KiB a batch, which is written twice; raise linger.ms",
             ),
             json!(["write budget", self.write_budget(), "1/s", budget_note]),
+            self.shards_row(cores),
         ];
         Table::new(&["figure", "value", "unit", "note"], rows)
     }
@@ -112,6 +127,13 @@ mod tests {
     fn default_batches_get_between_half_and_all_of_the_bandwidth() {
         let megabytes = |writes| disk(125, writes).default_batch_bytes() / 1_000_000;
         assert_eq!([100, 3000, 34_000].map(megabytes), [62, 83, 125]);
+    }
+
+    #[test]
+    fn a_machine_with_more_cores_than_the_iops_cover_is_given_a_setting() {
+        let row = |cores| disk(125, 3000).shards_row(cores).to_string();
+        assert!(row(32).contains("set millrace.shards=6,"));
+        assert!(row(6).contains("suffice"));
     }
 
     #[test]

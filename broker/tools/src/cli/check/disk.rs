@@ -58,7 +58,8 @@ pub(super) fn run(arguments: &CheckArguments) -> Result<()> {
     print_error(&format!("measuring for about {seconds} s"));
     let measurement = measure(&file, file_bytes, time)
         .with_context(|| format!("cannot measure {}", directory.display()))?;
-    print_table(&measurement.table(), arguments.host.json)
+    let table = measurement.table(host::cores::count());
+    print_table(&table, arguments.host.json)
 }
 
 /// The file has no name, so the kernel frees it however this process ends.
