@@ -168,6 +168,9 @@ impl LoadArguments {
             .is_some()
         {
             workload.arrivals = Arrivals::Closed;
+            if self.closed {
+                workload.producer_rate = 0.0;
+            }
         }
         workload.check()?;
         Ok((workload, bootstrap))

@@ -5,11 +5,15 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use client::ResponseError;
 use protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic, EndTxnRequest,
 };
+use runtime::tasks;
+use runtime::timeline::{nanos, time_for};
 
 use super::context::Context;
 use super::producer::Producer;
@@ -17,6 +21,7 @@ use crate::client::coordinator::{
     Coordinator, CoordinatorError, CoordinatorType, ProducerId, first_error,
 };
 use crate::measure::now;
+use crate::workload::Workload;
 
 /// The newest versions of the older protocol; newer requests mean the newer one.
 const V1_ADD_PARTITIONS_MAX: i16 = 3;
@@ -146,8 +151,17 @@ pub(crate) async fn run(producer: &Producer) -> Result<(), TransactionError> {
     };
     let workload = &producer.context.setup.workload;
     let mut random = fastrand::Rng::with_seed(workload.seed ^ u64::from(producer.plan.number));
+    let control = &producer.context.control;
+    let interval = nanos(interval(workload));
+    let mut due = control.begin.load(Ordering::Relaxed);
     while !producer.is_done() && !producer.is_out_of_time(now()) {
         let began = now();
+        if began < due {
+            let early = Duration::from_nanos(due - began);
+            tasks::sleep(early.min(control.until_next_poll(began))).await;
+            continue;
+        }
+        due = due.saturating_add(interval);
         producer.accumulator.borrow_mut().held = true;
         let mut lanes = BTreeSet::new();
         for _ in 0..workload.transaction_records {
@@ -181,6 +195,15 @@ pub(crate) async fn run(producer: &Producer) -> Result<(), TransactionError> {
         }
     }
     Ok(())
+}
+
+/// The time between the transactions of one producer at the workload's rate, or zero if it has none.
+fn interval(workload: &Workload) -> Duration {
+    if workload.producer_rate == 0.0 {
+        return Duration::ZERO;
+    }
+    let rate = workload.producer_rate / f64::from(workload.producers());
+    time_for(workload.transaction_records.into(), rate)
 }
 
 fn record_result(producer: &Producer, committed: bool, began: u64) {
