@@ -144,7 +144,13 @@ impl Monitor {
         let (reply, receiver) = mpsc::channel();
         self.lanes.send(index, move |shard| {
             let result = query(Rc::clone(shard));
-            tasks::spawn(async move { drop(reply.send(result.await)) }).detach();
+            let respond = async move {
+                let result = result.await;
+                // Another thread frees the result, so the heap's total would fall with every query.
+                runtime::heap::publish_thread();
+                drop(reply.send(result));
+            };
+            tasks::spawn(respond).detach();
         });
         receiver
     }

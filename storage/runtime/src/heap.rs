@@ -1,6 +1,6 @@
 //! Counts the live bytes of the heap. Unlike resident memory, they fall as soon as something is freed. Shell.
 //!
-//! Each thread counts by itself, and adds to the shared total only in large steps and when it ends.
+//! Each thread counts by itself, and adds to the shared total only in large steps, on request and when it ends.
 #![expect(unsafe_code, reason = "wraps the global allocator")]
 
 use std::alloc::{GlobalAlloc, Layout};
@@ -27,6 +27,11 @@ impl Drop for Unpublished {
 /// The bytes that are allocated through [`Counting`], to within 1 MiB for each thread.
 pub fn live_bytes() -> u64 {
     u64::try_from(LIVE_BYTES.load(Ordering::Relaxed)).unwrap_or(0)
+}
+
+/// Adds what the calling thread has counted to [`live_bytes`]. The errors of many threads would otherwise exceed the total.
+pub fn publish_thread() {
+    UNPUBLISHED.with(|Unpublished(bytes)| publish(bytes.take()));
 }
 
 /// How often the calling thread has allocated or resized memory through [`Counting`].
@@ -99,15 +104,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thread_publishes_in_steps_and_when_it_ends() {
+    fn a_thread_publishes_in_steps_on_request_and_when_it_ends() {
         let thread = std::thread::spawn(|| {
             count(STEP_BYTES - 1, 0);
             assert_eq!(live_bytes(), 0);
             count(1, 0);
             count(0, 100);
             assert_eq!(live_bytes(), STEP_BYTES as u64);
+            publish_thread();
+            assert_eq!(live_bytes(), STEP_BYTES as u64 - 100);
+            count(1, 0);
         });
         thread.join().unwrap();
-        assert_eq!(live_bytes(), STEP_BYTES as u64 - 100);
+        assert_eq!(live_bytes(), STEP_BYTES as u64 - 99);
     }
 }
