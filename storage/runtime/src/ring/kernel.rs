@@ -18,12 +18,14 @@ use io_uring::{IoUring, opcode, squeue, types};
 use super::buffers::Buffers;
 use super::features::{self, Feature, RingFeatures};
 use super::slots::{self, Completion, NO_SLOT, OpId};
-use super::{RingError, RingOptions};
+use super::{Notifier, RingError, RingOptions};
 
 pub(super) struct Kernel {
     uring: RefCell<IoUring>,
     /// Socket operations of this turn.
     late: RefCell<VecDeque<squeue::Entry>>,
+    /// The targets of the messages among them.
+    messaged: RefCell<Vec<Notifier>>,
     /// Completions taken from the kernel's queue because it was full.
     taken: RefCell<Vec<(u64, Completion)>>,
     timed_wait: bool,
@@ -48,6 +50,7 @@ impl Kernel {
         let kernel = Self {
             uring: RefCell::new(uring),
             late: RefCell::default(),
+            messaged: RefCell::default(),
             taken: RefCell::default(),
             timed_wait: features.has(Feature::TimedWait),
         };
@@ -86,7 +89,9 @@ impl Kernel {
 
     /// A message to another ring. Completes only when it fails, so that this thread is not woken
     /// for it.
-    pub(super) fn send_message(&self, ring_fd: i32, peer: usize) {
+    pub(super) fn send_message(&self, target: &Notifier, peer: usize) {
+        self.messaged.borrow_mut().push(target.clone());
+        let ring_fd = target.ring_fd();
         let entry = opcode::MsgRingData::new(types::Fd(ring_fd), 0, NO_SLOT, None).build();
         let entry = entry
             .flags(squeue::Flags::SKIP_SUCCESS)
@@ -111,6 +116,9 @@ impl Kernel {
             }
             while let Some(entry) = self.late.borrow_mut().pop_front() {
                 self.push(&entry);
+            }
+            while let Some(target) = self.messaged.borrow_mut().pop() {
+                target.note_message_sent();
             }
         }
         self.enter(want, timeout);

@@ -59,6 +59,7 @@ use self::action::{Action, SocketAction, Yields};
 use self::buffers::Buffers;
 use self::files::Handle;
 use self::kernel::Kernel;
+use self::notify::Waking;
 use self::polled::Polled;
 use self::shortage::Shortage;
 use self::slots::{Completion, Effect, OpId, Slots};
@@ -247,13 +248,13 @@ impl Ring {
 
     /// Wakes another ring's thread, with this ring's next submission where the kernel can do that.
     pub fn notify_ring(&self, target: &Notifier) {
-        if !target.mark() {
-            return;
+        if !self.0.features.has(Feature::MsgRing) {
+            return target.notify();
         }
-        if self.0.features.has(Feature::MsgRing) {
-            self.0.send_message(target);
-        } else {
-            target.write_event();
+        match target.mark_for(&self.0.notifier) {
+            Waking::Needless => {}
+            Waking::ByMessage => self.0.send_message(target),
+            Waking::AtOnce => target.write_event(),
         }
     }
 
@@ -326,7 +327,7 @@ impl Inner {
             peers.len() - 1
         });
         match &self.driver {
-            Driver::Kernel(kernel) => kernel.send_message(target.ring_fd(), index),
+            Driver::Kernel(kernel) => kernel.send_message(target, index),
             Driver::Polled(_) | Driver::Simulated(_) => target.write_event(),
         }
     }

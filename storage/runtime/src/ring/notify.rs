@@ -4,24 +4,36 @@
 //! target does not go to sleep while the mark is set. The sender publishes its message before it
 //! notifies, and the target clears the mark before it checks for messages. So either the target
 //! sees the message, or the sender sees that it is asleep.
+//!
+//! A ring sends its wake-ups at the end of its turn, which may take long. Until then the target's state names that
+//! ring, and any other thread that notifies the target wakes it at once.
 
 use std::fs::File;
 use std::io::Write;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering, fence};
+use std::sync::atomic::{AtomicI32, Ordering, fence};
 use std::{fmt, io};
 
 use super::sys;
 
-const AWAKE: u8 = 0;
-const SLEEPING: u8 = 1;
-const NOTIFIED: u8 = 2;
+// A state that is not negative is the descriptor of the ring that has yet to send its wake-up.
+const AWAKE: RawFd = -1;
+const SLEEPING: RawFd = -2;
+const NOTIFIED: RawFd = -3;
+
+/// How a ring must wake the target that it has marked.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Waking {
+    Needless,
+    ByMessage,
+    AtOnce,
+}
 
 // Written by several threads, so alone on its cache lines.
 #[repr(align(128))]
 struct Wake {
-    state: AtomicU8,
+    state: AtomicI32,
     event: File,
     /// A duplicate of the ring's descriptor, so that the number cannot be reused for another ring.
     ring: OwnedFd,
@@ -50,7 +62,7 @@ impl Notifier {
         let event = File::from(sys::eventfd()?);
         let ring = ring.try_clone_to_owned()?;
         Ok(Self(Arc::new(Wake {
-            state: AtomicU8::new(AWAKE),
+            state: AtomicI32::new(AWAKE),
             event,
             ring,
         })))
@@ -69,7 +81,32 @@ impl Notifier {
         if self.0.state.load(Ordering::Relaxed) == NOTIFIED {
             return false;
         }
-        self.0.state.swap(NOTIFIED, Ordering::SeqCst) == SLEEPING
+        let before = self.0.state.swap(NOTIFIED, Ordering::SeqCst);
+        before != AWAKE && before != NOTIFIED
+    }
+
+    /// Leaves the mark on behalf of a ring that can send messages.
+    pub(super) fn mark_for(&self, sender: &Self) -> Waking {
+        fence(Ordering::SeqCst);
+        let unsent = sender.ring_fd();
+        let marked = |state| match state {
+            SLEEPING => Some(unsent),
+            NOTIFIED => None,
+            _ => (state != unsent).then_some(NOTIFIED),
+        };
+        let state = &self.0.state;
+        match state.try_update(Ordering::SeqCst, Ordering::Relaxed, marked) {
+            Ok(AWAKE) | Err(_) => Waking::Needless,
+            Ok(SLEEPING) => Waking::ByMessage,
+            Ok(_) => Waking::AtOnce,
+        }
+    }
+
+    /// Called by a ring just before it submits a message to this target.
+    pub(super) fn note_message_sent(&self) {
+        let sent = |state| (state >= 0).then_some(NOTIFIED);
+        let state = &self.0.state;
+        let (Ok(_) | Err(_)) = state.try_update(Ordering::SeqCst, Ordering::Relaxed, sent);
     }
 
     #[expect(

@@ -365,3 +365,20 @@ fn a_message_to_a_ring_that_is_gone_does_no_harm() {
         assert!(!gone.mark());
     });
 }
+
+#[test]
+fn a_wake_up_does_not_wait_for_the_turn_of_another_ring() {
+    for fallback in [Fallback::NONE, Fallback::EPOLL] {
+        let target = ring(Fallback::NONE).notifier();
+        let stalled = ring(Fallback::NONE);
+        let other = ring(fallback);
+        assert!(target.fall_asleep());
+        stalled.notify_ring(&target);
+        other.notify_ring(&target);
+        assert!(!target.mark(), "the target has been woken");
+        target.write_event(); // so that the read cannot block
+        let mut count = [0; 8];
+        rustix::io::read(target.event(), &mut count).unwrap();
+        assert_eq!(u64::from_ne_bytes(count), 2);
+    }
+}
