@@ -355,6 +355,7 @@ impl Shards {
             check_sockets,
         )
         .context("cannot start the thread that monitors memory")?;
+        start_thread_pools(settings, &dirs).context("cannot start a thread")?;
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
         let directory_locks = DirectoryLocks::default();
@@ -455,6 +456,15 @@ impl Shards {
         }
         Ok(self.threads)
     }
+}
+
+/// Each pool keeps the thread that it gets here, so that its work goes on if the process later reaches a thread limit.
+fn start_thread_pools(settings: &Settings, dirs: &LogDirs) -> std::io::Result<()> {
+    let paths = dirs.iter().map(|dir| dir.path.clone()).collect();
+    let threads_max = host::threads::for_files(settings.shards, host::threads::limit());
+    runtime::ring::divide_file_threads(paths, threads_max);
+    host::resolver::THREADS.start()?;
+    crate::shard::computing::THREADS.start()
 }
 
 fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result<JoinHandle<bool>> {

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
 use crate::safe_to_stop::{StopChecks, StopResponse};
+use crate::server::POOL;
 use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
 use crate::{Node, Peer, api, files, rebinding};
@@ -235,9 +236,7 @@ impl Routes {
         let node = Arc::clone(&self.node);
         let permit = permit?;
         // the work keeps its permit when the client goes away
-        Ok(tokio::task::spawn_blocking(move || (task(&*node), permit))
-            .await?
-            .0)
+        Ok(POOL.run(move || (task(&*node), permit)).await?.0)
     }
 }
 

@@ -10,6 +10,7 @@ use operations::health::Obstacle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Node;
+use crate::server::POOL;
 use crate::threads::Threads;
 
 const WAIT_SECONDS_MAX: u64 = 3600;
@@ -66,7 +67,7 @@ impl StopChecks {
             let node = Arc::clone(&self.node);
             // the check keeps its permit when the client goes away
             let check = move || (node.obstacles_to_stopping(), permit);
-            obstacles = tokio::task::spawn_blocking(check).await?.0;
+            obstacles = POOL.run(check).await?.0;
             if !may_improve(&obstacles) || began.elapsed() + RETRY_PAUSE >= wait {
                 break;
             }

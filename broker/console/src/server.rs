@@ -10,6 +10,7 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use runtime::thread_pool::ThreadPool;
 use schemas::Decoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,6 +31,9 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(200);
 
+/// The threads of blocking requests, which their permits limit, and of the sampler. Tokio's own panic at a thread limit.
+pub(crate) static POOL: ThreadPool = ThreadPool::new("http-work", 64);
+
 /// Serves until the process ends. `memory_bytes` is what the process may use.
 ///
 /// # Errors
@@ -41,9 +45,9 @@ pub fn serve(
     memory_bytes: u64,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
+    POOL.start()?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
-        .thread_name("http-work")
         .build()?;
     runtime.block_on(async {
         tokio::spawn(sample(Arc::clone(&node)));
@@ -92,7 +96,7 @@ async fn sample(node: Arc<dyn Node>) {
     loop {
         sleep(SAMPLE_INTERVAL).await;
         let node = Arc::clone(&node);
-        drop(tokio::task::spawn_blocking(move || node.sample()).await);
+        drop(POOL.run(move || node.sample()).await);
     }
 }
 

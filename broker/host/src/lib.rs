@@ -21,6 +21,7 @@ pub mod random;
 pub mod resolver;
 mod system;
 pub mod systemd;
+pub mod threads;
 mod topology;
 pub mod usage;
 

@@ -3,11 +3,13 @@
 
 use std::io;
 
-use runtime::ring::reset_thread_scheduling;
+use runtime::thread_pool::ThreadPool;
 
 use crate::shard::semaphore::Semaphore;
 
-/// Spawns a thread for each job. A job takes far longer than starting its thread.
+/// The threads of all shards. A job whose caller has given up keeps its thread, so the permits alone are no bound.
+pub(crate) static THREADS: ThreadPool = ThreadPool::new("computing", 64);
+
 #[derive(Debug)]
 pub(crate) struct Computing {
     /// A single permit, which limits the shard to one thread.
@@ -26,19 +28,13 @@ impl Computing {
     /// Runs `work` after the jobs submitted before it.
     ///
     /// # Errors
-    /// No thread can be spawned.
+    /// `work` has panicked.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
         let _turn = self.turn.acquire(1).await;
-        let (done, result) = async_channel::bounded(1);
-        let thread = std::thread::Builder::new().name("computing".into());
-        thread.spawn(move || {
-            reset_thread_scheduling();
-            drop(done.try_send(work()));
-        })?;
-        result.recv().await.map_err(io::Error::other)
+        THREADS.run(work).await
     }
 }
 

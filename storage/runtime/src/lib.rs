@@ -9,6 +9,7 @@ pub mod histogram;
 pub mod prefetch;
 pub mod ring;
 pub mod tasks;
+pub mod thread_pool;
 pub mod thread_times;
 pub mod timeline;
 mod timers;

@@ -7,11 +7,14 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use runtime::thread_pool::ThreadPool;
 use rustix::fs::{OFlags, fcntl_setfl};
-use tokio::task::spawn_blocking;
 
 pub(crate) const PAGE_BYTES: usize = 4096;
 const PIECE_BYTES: usize = 256 << 10;
+
+/// At a thread limit, a blocking task of Tokio would wait until another thread can be started.
+static THREADS: ThreadPool = ThreadPool::new("tier", 16);
 
 #[derive(Debug, Clone)]
 pub(crate) struct DirectFile(Arc<File>);
@@ -26,36 +29,38 @@ impl DirectFile {
     /// `position` must be page-aligned.
     pub(crate) async fn read(&self, position: u64, bytes: usize) -> io::Result<Bytes> {
         let file = Arc::clone(&self.0);
-        spawn_blocking(move || {
-            let mut pages = pages(bytes);
-            let mut done = 0;
-            while done < bytes {
-                let end = pages.len().min(done + PIECE_BYTES);
-                match file.read_at(&mut pages[done..end], position + done as u64)? {
-                    0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                    read => done += read,
+        THREADS
+            .run(move || {
+                let mut pages = pages(bytes);
+                let mut done = 0;
+                while done < bytes {
+                    let end = pages.len().min(done + PIECE_BYTES);
+                    match file.read_at(&mut pages[done..end], position + done as u64)? {
+                        0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                        read => done += read,
+                    }
                 }
-            }
-            Ok(pages.freeze().slice(..bytes))
-        })
-        .await?
+                Ok(pages.freeze().slice(..bytes))
+            })
+            .await?
     }
 
     /// `position` must be page-aligned. The last page is padded.
     pub(crate) async fn write(&self, position: u64, bytes: Bytes) -> io::Result<()> {
         let file = Arc::clone(&self.0);
-        spawn_blocking(move || {
-            let mut pages = pages(PIECE_BYTES);
-            for (piece, at) in bytes
-                .chunks(PIECE_BYTES)
-                .zip((position..).step_by(PIECE_BYTES))
-            {
-                pages[..piece.len()].copy_from_slice(piece);
-                file.write_all_at(&pages[..piece.len().next_multiple_of(PAGE_BYTES)], at)?;
-            }
-            Ok(())
-        })
-        .await?
+        THREADS
+            .run(move || {
+                let mut pages = pages(PIECE_BYTES);
+                for (piece, at) in bytes
+                    .chunks(PIECE_BYTES)
+                    .zip((position..).step_by(PIECE_BYTES))
+                {
+                    pages[..piece.len()].copy_from_slice(piece);
+                    file.write_all_at(&pages[..piece.len().next_multiple_of(PAGE_BYTES)], at)?;
+                }
+                Ok(())
+            })
+            .await?
     }
 }
 

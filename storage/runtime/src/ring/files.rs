@@ -12,6 +12,7 @@ use io_uring::types;
 
 use super::action::{Action, FileAction, PathAction};
 use super::features::Feature;
+use super::polled::Share;
 use super::vectors::Vectors;
 use super::{Ring, is_transient, sys};
 use crate::extent::{ExtentSlice, ExtentWriter, PAGE_BYTES};
@@ -21,6 +22,7 @@ use crate::extent::{ExtentSlice, ExtentWriter, PAGE_BYTES};
 pub struct File {
     handle: Handle,
     direct: bool,
+    pub(super) share: Share,
 }
 
 /// A real or a simulated file.
@@ -139,6 +141,7 @@ impl Ring {
             result.map(|_| File {
                 handle: self.0.handle(completion.result),
                 direct: flags & libc::O_DIRECT != 0,
+                share: Share::of(&name),
             })
         };
         self.retry_on_shortage(open).await

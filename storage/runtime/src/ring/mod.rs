@@ -46,13 +46,14 @@ pub use self::features::{Fallback, Feature, RingFeatures};
 pub use self::files::{File, FileOptions, WriteSync};
 pub use self::notify::Notifier;
 pub use self::plain::{DirEntry, FileInfo};
+pub use self::polled::divide_file_threads;
 pub use self::receive::{Receiver, RecvChunk};
 pub use self::shortage::descriptors_max;
 pub use self::shortage::is_shortage;
 pub use self::simulator::{Connecting, Request, SimulatedSocket, Simulator};
 pub use self::sockets::{DetachedSocket, Listener, Socket};
 pub use self::sync_batching::SyncThread;
-pub use self::sys::reset_thread_scheduling;
+pub(crate) use self::sys::reset_thread_scheduling;
 pub use self::vectors::SendPart;
 
 use self::action::{Action, SocketAction, Yields};

@@ -236,7 +236,7 @@ pub(super) fn epoll_wait(
 /// Resets what this thread inherited from a shard: its affinity to one core, and the batch
 /// scheduling policy, under which a waking thread waits for its turn. A failure only makes it
 /// slower.
-pub fn reset_thread_scheduling() {
+pub(crate) fn reset_thread_scheduling() {
     let mut cores = MaybeUninit::<libc::cpu_set_t>::zeroed();
     let bytes = size_of::<libc::cpu_set_t>();
     // SAFETY: `cores` has so many bytes.

@@ -7,6 +7,7 @@ use std::os::fd::{AsRawFd as _, RawFd};
 
 use libc::c_long;
 
+use super::Share;
 use crate::ring::action::{Action, FileAction, PathAction, SocketAction};
 
 pub(super) const READABLE: u32 = libc::EPOLLIN as u32;
@@ -22,7 +23,7 @@ pub(super) struct Call {
 /// How an operation is carried out.
 pub(super) enum Strategy {
     /// On a worker thread, because it blocks.
-    Blocking(Call),
+    Blocking(Call, Share),
     /// At once, and again when the descriptor is ready.
     Try(Awaited),
     /// When the descriptor is ready.
@@ -73,8 +74,8 @@ impl Awaited {
 impl Strategy {
     pub(super) fn of(action: &mut Action) -> Self {
         match action {
-            Action::Path(action) => Self::Blocking(of_path(action)),
-            Action::File(action) => Self::Blocking(of_file(action)),
+            Action::Path(action) => Self::Blocking(of_path(action), share_of_path(action)),
+            Action::File(action) => Self::Blocking(of_file(action), share_of_file(action)),
             Action::Socket(action) => of_socket(action),
             Action::ReadEvent { notifier, into } => {
                 let fd = notifier.event().as_raw_fd();
@@ -90,6 +91,23 @@ impl Strategy {
             }
         }
     }
+}
+
+fn share_of_path(action: &PathAction) -> Share {
+    let (PathAction::Open { path, .. }
+    | PathAction::MakeDir { path }
+    | PathAction::Rename { from: path, .. }
+    | PathAction::Unlink { path, .. }) = action;
+    Share::of(path)
+}
+
+fn share_of_file(action: &FileAction) -> Share {
+    let (FileAction::Read { file, .. }
+    | FileAction::Write { file, .. }
+    | FileAction::Sync { file, .. }
+    | FileAction::Allocate { file, .. }
+    | FileAction::Truncate { file, .. }) = action;
+    file.share
 }
 
 fn of_path(action: &PathAction) -> Call {

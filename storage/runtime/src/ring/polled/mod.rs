@@ -7,9 +7,13 @@ mod workers;
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd, OwnedFd, RawFd};
+use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
+
+pub(super) use self::workers::Share;
+pub use self::workers::divide_file_threads;
 
 use self::calls::{Awaited, READABLE, Strategy};
 use self::workers::Workers;
@@ -22,7 +26,7 @@ const HANGUP_EVENTS: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
 
 pub(super) struct Polled {
     epoll: OwnedFd,
-    workers: Workers,
+    workers: Arc<Workers>,
     /// Socket operations of this turn.
     begun: RefCell<Vec<(u64, Awaited)>>,
     waiting: RefCell<HashMap<RawFd, Vec<(u64, Awaited)>>>,
@@ -52,7 +56,7 @@ impl Polled {
         )?;
         Ok(Self {
             epoll,
-            workers: Workers::new(finished),
+            workers: Workers::start(finished)?,
             begun: RefCell::default(),
             waiting: RefCell::default(),
             done: RefCell::default(),
@@ -74,7 +78,7 @@ impl Polled {
 
     pub(super) fn begin(&self, user_data: u64, action: &mut Action) {
         match Strategy::of(action) {
-            Strategy::Blocking(call) => self.workers.begin(user_data, call),
+            Strategy::Blocking(call, share) => self.workers.begin(user_data, call, share),
             Strategy::Try(awaited) => self.begun.borrow_mut().push((user_data, awaited)),
             Strategy::Wait(awaited) => self.wait_for(user_data, awaited),
         }

@@ -1,69 +1,85 @@
-//! The threads that make a ring's calls on files. One is started when all others are busy, and ends with the ring.
+//! The threads that make the calls on files, which all rings of the process share. Shell.
+//!
+//! Each log directory has an equal share of them, so a disk that hangs blocks only the threads of its own share.
 
-use std::cell::Cell;
-use std::sync::Arc;
-use std::thread;
+use std::ffi::{CStr, OsStr};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
-use async_channel::{Receiver, Sender};
 use crossbeam_queue::SegQueue;
 
 use super::calls::Call;
-use crate::ring::{Notifier, sys};
+use crate::ring::Notifier;
+use crate::thread_pool::ThreadPool;
 
-/// One commit writes the journal and several segments, beside reads and checkpoints.
-const THREADS_MAX: usize = 32;
 const STACK_BYTES: usize = 128 << 10;
 
-type Numbered = (u64, Call);
+static DIRECTORIES: OnceLock<Vec<(PathBuf, ThreadPool)>> = OnceLock::new();
+/// The threads for files outside of the log directories, which are all files in a process that is no broker.
+static ELSEWHERE: ThreadPool = pool(32);
 
+const fn pool(threads_max: usize) -> ThreadPool {
+    ThreadPool::new("files", threads_max).with_stack(STACK_BYTES)
+}
+
+/// Divides the file threads among the log directories. Only the first call has an effect, and it must precede the
+/// creation of the rings.
+pub fn divide_file_threads(directories: Vec<PathBuf>, threads_max: usize) {
+    let share = (threads_max / directories.len().max(1)).max(1);
+    let shares = directories.into_iter().map(|path| (path, pool(share)));
+    DIRECTORIES.get_or_init(|| shares.collect());
+}
+
+fn directories() -> &'static [(PathBuf, ThreadPool)] {
+    DIRECTORIES.get().map_or(&[], Vec::as_slice)
+}
+
+/// Identifies the threads that make the calls on a file.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::ring) struct Share(Option<u16>);
+
+impl Share {
+    pub(in crate::ring) fn of(path: &CStr) -> Self {
+        let path = Path::new(OsStr::from_bytes(path.to_bytes()));
+        let numbered = (0..=u16::MAX).zip(directories());
+        let containing = numbered.filter(|(_, (directory, _))| path.starts_with(directory));
+        let innermost = containing.max_by_key(|(_, (directory, _))| directory.as_os_str().len());
+        Self(innermost.map(|(index, _)| index))
+    }
+
+    fn pool(self) -> &'static ThreadPool {
+        self.0
+            .map_or(&ELSEWHERE, |index| &directories()[usize::from(index)].1)
+    }
+}
+
+/// The results of one ring's calls.
 pub(super) struct Workers {
-    calls: (Sender<Numbered>, Receiver<Numbered>),
-    results: Arc<SegQueue<(u64, i32)>>,
+    results: SegQueue<(u64, i32)>,
     /// Is notified of each result.
     pub(super) finished: Notifier,
-    threads: Cell<usize>,
-    in_flight: Cell<usize>,
 }
 
 impl Workers {
-    pub(super) fn new(finished: Notifier) -> Self {
-        Self {
-            calls: async_channel::unbounded(),
-            results: Arc::default(),
+    /// Starts the first thread of each log directory, while the process can still have threads.
+    pub(super) fn start(finished: Notifier) -> io::Result<Arc<Self>> {
+        for (_, pool) in directories() {
+            pool.start()?;
+        }
+        Ok(Arc::new(Self {
+            results: SegQueue::new(),
             finished,
-            threads: Cell::new(0),
-            in_flight: Cell::new(0),
-        }
+        }))
     }
 
-    pub(super) fn begin(&self, user_data: u64, call: Call) {
-        self.in_flight.update(|count| count + 1);
-        if self.threads.get() < self.in_flight.get().min(THREADS_MAX) {
-            self.add_thread();
-        }
-        if self.threads.get() == 0 || self.calls.0.try_send((user_data, call)).is_err() {
-            self.results.push((user_data, call.make()));
-        }
-    }
-
-    /// Starts a worker. If the process cannot have more threads, the existing ones do the work.
-    fn add_thread(&self) {
-        let calls = self.calls.1.clone();
-        let results = Arc::clone(&self.results);
-        let finished = self.finished.clone();
-        let work = move || {
-            sys::reset_thread_scheduling();
-            while let Ok((user_data, call)) = calls.recv_blocking() {
-                results.push((user_data, call.make()));
-                finished.notify();
-            }
-        };
-        let thread = thread::Builder::new()
-            .name("files".into())
-            .stack_size(STACK_BYTES);
-        if thread.spawn(work).is_ok() {
-            self.threads.update(|count| count + 1);
-        }
+    pub(super) fn begin(self: &Arc<Self>, user_data: u64, call: Call, share: Share) {
+        let workers = Arc::clone(self);
+        share.pool().submit(move || {
+            workers.results.push((user_data, call.make()));
+            workers.finished.notify();
+        });
     }
 
     pub(super) fn has_result(&self) -> bool {
@@ -71,8 +87,6 @@ impl Workers {
     }
 
     pub(super) fn take_result(&self) -> Option<(u64, i32)> {
-        let result = self.results.pop()?;
-        self.in_flight.update(|count| count - 1);
-        Some(result)
+        self.results.pop()
     }
 }
