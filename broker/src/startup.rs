@@ -476,9 +476,6 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
             {
                 tracing::warn!("cannot pin shard {index} to core {core}: {error}");
             }
-            if let Err(error) = host::set_batch_scheduling() {
-                tracing::warn!("cannot set SCHED_BATCH for shard {index}: {error}");
-            }
             run::run(start)
         });
     thread.with_context(|| format!("cannot start the thread of shard {index}"))

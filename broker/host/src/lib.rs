@@ -27,7 +27,7 @@ pub mod usage;
 
 pub use system::{
     Resource, grow_descriptor_table, is_clock_synchronized, is_ignored, lower_thread_priority,
-    raise, reserve, set_batch_scheduling,
+    raise, reserve,
 };
 
 /// The descriptor limit that the broker requests: connections, and three files for each open partition.

@@ -173,18 +173,6 @@ pub(crate) fn allocate_locally() -> io::Result<()> {
     checked(libc::c_int::from(code != 0))
 }
 
-/// Sets the calling thread's policy to `SCHED_BATCH` (sched(7)), so that it does not preempt the running thread
-/// when it wakes. Clients that share the core keep sending meanwhile, and the thread finds larger batches of work.
-/// On a dedicated core nothing changes. Threads that it spawns inherit the policy.
-///
-/// # Errors
-/// As `sched_setscheduler(2)`.
-pub fn set_batch_scheduling() -> io::Result<()> {
-    let parameters = libc::sched_param { sched_priority: 0 };
-    // SAFETY: the kernel reads `parameters`.
-    checked(unsafe { libc::sched_setscheduler(0, libc::SCHED_BATCH, &raw const parameters) })
-}
-
 /// Reserves space for the first `bytes` of a file, whose length stays as it is.
 ///
 /// # Errors

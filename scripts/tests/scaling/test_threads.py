@@ -87,3 +87,10 @@ def test_a_hung_directory_leaves_file_threads_to_the_other(cluster, disk, shards
         wait_until(lambda: file_threads(node) >= 16, "file threads wait for the frozen disk")
         for partition in healthy[:: len(healthy) // 16]:
             produce(connection, [partition], batch)
+
+
+def test_kernel_workers_can_preempt_a_shard(cluster):
+    """A worker of io_uring inherits the policy of its shard."""
+    [node] = cluster.start(shards=4)
+    shards = [thread for thread, name in threads(node).items() if name.startswith("shard-")]
+    assert [os.sched_getscheduler(thread) for thread in shards] == [os.SCHED_OTHER] * 4

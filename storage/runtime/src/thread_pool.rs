@@ -15,7 +15,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use crate::clock;
-use crate::ring::reset_thread_scheduling;
+use crate::ring::reset_thread_affinity;
 
 /// A thread ends when it has had no job for this long.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
@@ -127,7 +127,7 @@ impl ThreadPool {
     }
 
     fn serve(&'static self) {
-        reset_thread_scheduling();
+        reset_thread_affinity();
         let mut state = self.lock();
         while let Some(job) = self.next_job(state) {
             job();

@@ -53,7 +53,7 @@ pub use self::shortage::is_shortage;
 pub use self::simulator::{Connecting, Request, SimulatedSocket, Simulator};
 pub use self::sockets::{DetachedSocket, Listener, Socket};
 pub use self::sync_batching::SyncThread;
-pub(crate) use self::sys::reset_thread_scheduling;
+pub(crate) use self::sys::reset_thread_affinity;
 pub use self::vectors::SendPart;
 
 use self::action::{Action, SocketAction, Yields};

@@ -233,10 +233,9 @@ pub(super) fn epoll_wait(
     }
 }
 
-/// Resets what this thread inherited from a shard: its affinity to one core, and the batch
-/// scheduling policy, under which a waking thread waits for its turn. A failure only makes it
-/// slower.
-pub(crate) fn reset_thread_scheduling() {
+/// Lets this thread run on every core of the process, although a pinned shard may have started it. A failure only
+/// makes it slower.
+pub(crate) fn reset_thread_affinity() {
     let mut cores = MaybeUninit::<libc::cpu_set_t>::zeroed();
     let bytes = size_of::<libc::cpu_set_t>();
     // SAFETY: `cores` has so many bytes.
@@ -246,16 +245,5 @@ pub(crate) fn reset_thread_scheduling() {
     {
         // SAFETY: as above.
         unsafe { libc::sched_setaffinity(0, bytes, cores.as_ptr()) };
-    }
-    // SAFETY: no pointers.
-    if unsafe { libc::sched_getscheduler(0) } == libc::SCHED_BATCH {
-        // SAFETY: the parameter is valid during the call.
-        unsafe {
-            libc::sched_setscheduler(
-                0,
-                libc::SCHED_OTHER,
-                &libc::sched_param { sched_priority: 0 },
-            )
-        };
     }
 }
