@@ -120,7 +120,7 @@ impl Assembly<'_> {
                 tail_bytes_max: self.env.tuning.tail_bytes,
                 late_tail_bytes_max: 2 * self.env.tuning.tail_bytes,
                 shard,
-                pacer: Arc::clone(&disk.pacer),
+                scheduler: Arc::clone(&disk.scheduler),
                 account: Arc::clone(&disk.account),
                 directory_locks: directory_locks.clone(),
             };

@@ -498,7 +498,7 @@ fn store_options(settings: &Settings, shard: u32, directory_locks: DirectoryLock
         shard,
         directory_locks,
         // Those of each directory are set when its store is opened.
-        pacer: Arc::default(),
+        scheduler: Arc::default(),
         account: Arc::default(),
     }
 }

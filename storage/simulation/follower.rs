@@ -17,8 +17,8 @@ use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::{AppendError, Log, LogConfig, LogId, Origin};
-use storage::pacing::DiskPacer;
 use storage::recovery::{Topics, recover};
+use storage::scheduler::DiskScheduler;
 use storage::store::{Store, StoreOptions};
 
 use super::client::round;
@@ -232,7 +232,7 @@ impl Engine {
             late_tail_bytes_max: 256 << 10,
             shard: 0,
             directory_locks: Default::default(),
-            pacer: Arc::new(DiskPacer::default().with_random_direct_writes(Some(0))),
+            scheduler: Arc::new(DiskScheduler::default().with_random_direct_writes(Some(0))),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

@@ -67,7 +67,7 @@ pub(crate) struct Plan {
     pub(crate) tail_bytes_max: usize,
     pub(crate) random: Random,
     pub(crate) writes_per_second: Option<NonZeroU32>,
-    /// Without one, the pacer chooses the direct writes.
+    /// Without one, the scheduler chooses the direct writes.
     pub(crate) direct_writes_seed: Option<u64>,
 }
 

@@ -18,8 +18,8 @@ use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::log::{Log, LogConfig, OpenError};
-use storage::pacing::DiskPacer;
 use storage::recovery::{ListedPartition, RecoveryError, Topics, recover};
+use storage::scheduler::DiskScheduler;
 use storage::store::{DirectoryLocks, Store, StoreError, StoreOptions};
 
 use super::Counts;
@@ -209,8 +209,8 @@ impl Process {
         }
         let rate = self.history.writes_per_second;
         let directory_locks = DirectoryLocks::default();
-        let pacer = Arc::new(
-            DiskPacer::new(rate).with_random_direct_writes(self.history.direct_writes_seed),
+        let scheduler = Arc::new(
+            DiskScheduler::new(rate).with_random_direct_writes(self.history.direct_writes_seed),
         );
         for shard in 0..plan.shards {
             let options = StoreOptions {
@@ -220,7 +220,7 @@ impl Process {
                 tail_bytes_max: self.history.tail_bytes_max,
                 late_tail_bytes_max: 2 * self.history.tail_bytes_max,
                 shard,
-                pacer: Arc::clone(&pacer),
+                scheduler: Arc::clone(&scheduler),
                 directory_locks: directory_locks.clone(),
             };
             let listed = self.listed.borrow().clone();

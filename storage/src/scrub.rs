@@ -16,7 +16,7 @@ use crate::log::opening::tail_scan::EndReason;
 use crate::log::reading::batch_rules::{EpochCheck, Misplaced, OffsetOrder};
 use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
-use crate::pacing::DiskPacer;
+use crate::scheduler::DiskScheduler;
 use crate::throttle::Throttle;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
@@ -26,7 +26,7 @@ use thiserror::Error;
 #[derive(Debug, Clone)]
 pub struct ScrubJob {
     pub path: PathBuf,
-    pub(crate) pacer: Arc<DiskPacer>,
+    pub(crate) scheduler: Arc<DiskScheduler>,
     pub base_offset: i64,
     pub(crate) end_offset: i64,
     pub(crate) bytes: u64,
@@ -123,7 +123,7 @@ pub async fn scrub(
     let checked = async {
         let mut check = SegmentCheck::open(ring, pool, job).await?;
         while let Some(batch) = check.next().await? {
-            throttle.spend(&job.pacer, batch.len(), 1).await;
+            throttle.spend(&job.scheduler, batch.len(), 1).await;
         }
         check.finish()
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use runtime::timeline::{RateLimiter, time_for};
 use runtime::{clock, tasks};
 
-use crate::pacing::DiskPacer;
+use crate::scheduler::DiskScheduler;
 
 /// How far the work may run ahead of its rate before it sleeps.
 const AHEAD: Duration = Duration::from_millis(20);
@@ -17,11 +17,11 @@ const BEHIND: Duration = Duration::from_secs(1);
 /// Throttled work notices a change of its rate after this time at the latest.
 const SLEEP_MAX: Duration = Duration::from_millis(250);
 
-/// Work on small batches reports to the disk's pacer in steps of this size.
+/// Work on small batches reports to the disk's scheduler in steps of this size.
 const REPORTED_BYTES_MIN: usize = 1024 * 1024;
 
 /// Accounts for bytes of background work, and waits for its next turn on the disk.
-pub async fn yield_to_producers(disk: &DiskPacer, bytes: usize) {
+pub async fn yield_to_producers(disk: &DiskScheduler, bytes: usize) {
     let delay = background_delay(disk, bytes);
     if !delay.is_zero() {
         tasks::sleep(delay).await;
@@ -29,7 +29,7 @@ pub async fn yield_to_producers(disk: &DiskPacer, bytes: usize) {
 }
 
 /// The wait of [`yield_to_producers`], for a thread with another timer.
-pub fn background_delay(disk: &DiskPacer, bytes: usize) -> Duration {
+pub fn background_delay(disk: &DiskScheduler, bytes: usize) -> Duration {
     let now = clock::monotonic();
     disk.reserve_background(bytes, now) - now
 }
@@ -57,7 +57,7 @@ impl SharedRate {
 pub struct Throttle {
     limiter: Arc<RateLimiter>,
     begun: Duration,
-    /// Bytes that have not been reported to the disk's pacer.
+    /// Bytes that have not been reported to the disk's scheduler.
     unreported: usize,
 }
 
@@ -73,7 +73,7 @@ impl Throttle {
 
     /// Accounts for `bytes`, and sleeps if the work is ahead of its rate, which `sharers` runs share.
     #[expect(clippy::cast_precision_loss, reason = "a rate")]
-    pub async fn spend(&mut self, disk: &DiskPacer, bytes: usize, sharers: usize) {
+    pub async fn spend(&mut self, disk: &DiskScheduler, bytes: usize, sharers: usize) {
         self.unreported += bytes;
         if self.unreported >= REPORTED_BYTES_MIN {
             yield_to_producers(disk, std::mem::take(&mut self.unreported)).await;

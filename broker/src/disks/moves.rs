@@ -159,9 +159,9 @@ async fn wait_for_disks(log: &Log, target: &Store, transfer: Transfer, old_bytes
     let (Transfer::Copied(bytes) | Transfer::Verified(bytes)) = transfer;
     if let Transfer::Copied(_) = transfer {
         old_bytes.update(|left| left.saturating_sub(bytes as u64));
-        yield_to_producers(log.store().pacer(), bytes).await;
+        yield_to_producers(log.store().scheduler(), bytes).await;
     }
-    yield_to_producers(target.pacer(), bytes).await;
+    yield_to_producers(target.scheduler(), bytes).await;
 }
 
 fn check_may_continue(

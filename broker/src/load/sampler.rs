@@ -35,14 +35,14 @@ struct Totals {
 impl Totals {
     fn read(shard: &Shard) -> Self {
         let disks = shard.disks.stores().map(|store| {
-            let (written, pacing) = (store.write_counts(), store.pacer().status());
+            let (written, scheduler) = (store.write_counts(), store.scheduler().status());
             let by_purpose = Purpose::ALL.map(|purpose| written.of(purpose));
             let counts = DiskCounts {
                 bytes: by_purpose.iter().map(|it| it.bytes).sum(),
                 writes: by_purpose.iter().map(|it| it.writes).sum(),
                 budget_wait: written.budget_wait,
-                short_of_bandwidth: pacing.short_of_bandwidth,
-                short_of_operations: pacing.short_of_operations,
+                short_of_bandwidth: scheduler.short_of_bandwidth,
+                short_of_operations: scheduler.short_of_operations,
             };
             (store.data_dir().to_owned(), counts)
         });

@@ -18,7 +18,7 @@ use runtime::histogram::DurationHistogram;
 use runtime::ring::RingCounters;
 use runtime::tasks;
 use runtime::thread_times::ThreadTimes;
-use storage::pacing::PacingStatus;
+use storage::scheduler::SchedulerStatus;
 use storage::store::WriteCounts;
 
 use crate::api::describe_share_group_offsets;
@@ -51,7 +51,7 @@ pub(super) struct DirectoryWork {
     pub(super) path: PathBuf,
     pub(super) counts: WriteCounts,
     /// The same for all shards.
-    pub(super) pacing: PacingStatus,
+    pub(super) scheduler: SchedulerStatus,
 }
 
 /// What one shard has done, and what it owns.
@@ -263,7 +263,7 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
         work.directories.push(DirectoryWork {
             path: store.data_dir().to_owned(),
             counts,
-            pacing: store.pacer().status(),
+            scheduler: store.scheduler().status(),
         });
         work.pace_wait += counts.pace_wait;
         work.commits += counts.commits();

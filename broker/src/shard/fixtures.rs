@@ -76,7 +76,7 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             late_tail_bytes_max: 8 << 20,
             shard: 0,
             directory_locks: Default::default(),
-            pacer: Default::default(),
+            scheduler: Default::default(),
         };
         let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
         let store = store.await.unwrap();

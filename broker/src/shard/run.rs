@@ -27,8 +27,8 @@ use runtime::tasks::{Elapsed, Scheduler};
 use security::SharedSecurity;
 use security::audit;
 use storage::disk_account::DiskAccount;
-use storage::pacing::DiskPacer;
 use storage::recovery::ListedPartition;
+use storage::scheduler::DiskScheduler;
 use storage::store::{Store, StoreOptions};
 use tier::Remote;
 
@@ -111,7 +111,7 @@ pub(crate) struct ShardStart {
 /// What all shards share about one log directory.
 #[derive(Clone)]
 pub(crate) struct SharedDisk {
-    pub(crate) pacer: Arc<DiskPacer>,
+    pub(crate) scheduler: Arc<DiskScheduler>,
     pub(crate) account: Arc<DiskAccount>,
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn shared_disks(
 ) -> Vec<SharedDisk> {
     let rate = settings.limits.disk_writes_per_second;
     let disk = |_| SharedDisk {
-        pacer: Arc::new(DiskPacer::new(rate).with_random_direct_writes(random_seed)),
+        scheduler: Arc::new(DiskScheduler::new(rate).with_random_direct_writes(random_seed)),
         account: Arc::new(DiskAccount::new(
             settings.limits.disk_reserve_bytes,
             settings.shards,
@@ -241,7 +241,7 @@ async fn open_stores(
     options.late_tail_bytes_max /= listed.len();
     let mut stores = Vec::new();
     for ((dir, listed), disk) in listed.into_iter().zip(shared_disks) {
-        (options.pacer, options.account) = (disk.pacer, disk.account);
+        (options.scheduler, options.account) = (disk.scheduler, disk.account);
         let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
         let is_first = stores.is_empty();
         let store = if is_first {

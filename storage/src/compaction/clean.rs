@@ -22,7 +22,7 @@ use crate::log::producer_state::transactions::TransactionEnd;
 use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::log::{ReadError, directory, is_full};
-use crate::pacing::DiskPacer;
+use crate::scheduler::DiskScheduler;
 use crate::throttle::{SharedRate, Throttle};
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, is_shortage};
@@ -31,7 +31,7 @@ use runtime::ring::{Ring, is_shortage};
 #[derive(Debug, Clone)]
 pub struct CleanJob {
     pub(crate) dir: OutputDir,
-    pub(crate) pacer: Arc<DiskPacer>,
+    pub(crate) scheduler: Arc<DiskScheduler>,
     /// All segments before the end of the cleanable range, oldest first.
     pub(crate) segments: Vec<Candidate>,
     /// Their modification times, by base offset.
@@ -65,7 +65,7 @@ impl CleanJob {
             return Err(CleanError::Superseded);
         }
         let rounds = self.rounds_running.load(Ordering::Relaxed).max(1);
-        throttle.spend(&self.pacer, bytes, rounds).await;
+        throttle.spend(&self.scheduler, bytes, rounds).await;
         Ok(())
     }
 }

@@ -8,7 +8,7 @@
 use super::format::{COMMIT_HEADER_BYTES, ENTRY_HEADER_BYTES, PAGE_BYTES};
 
 /// With this many pending bytes, a segment's pages are always written directly to its file, and only the partial last page
-/// goes through the journal. For fewer, `pacing` decides. Thresholds of 256 KiB and 1 MiB made batches of 16 KiB 5 % and
+/// goes through the journal. For fewer, `scheduler` decides. Thresholds of 256 KiB and 1 MiB made batches of 16 KiB 5 % and
 /// 23 % slower.
 pub const DIRECT_BYTES_MIN: u64 = 64 * 1024;
 /// The size of a note: an entry without data that records how far a segment is synced.

@@ -6,7 +6,7 @@
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
 //! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for a busy
 //!    disk (`writes`).
-//! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); those that `pacing`
+//! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); those that `scheduler`
 //!    chooses go straight to the segment, and the journal has only their last, partial page.
 //! 4. `Store::write_commit` writes the journal, durably.
 //! 5. `Log::committed` records that write, and `Log::start_direct` the direct one. When both have
@@ -24,7 +24,7 @@ use super::{Events, Purpose, Store, pace};
 use crate::journal::space::entry_bytes;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
-use crate::pacing::COMMIT_WAIT_MAX;
+use crate::scheduler::COMMIT_WAIT_MAX;
 use runtime::clock;
 use runtime::tasks;
 
@@ -73,7 +73,7 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
         let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
             return;
         };
-        let has_spare_writes = store.pacer().operations.is_unused(clock::monotonic());
+        let has_spare_writes = store.scheduler().operations.is_unused(clock::monotonic());
         if !has_spare_writes && !store.journal.needs_prewrite_soon() {
             tasks::sleep(POSTPONE_BY).await;
             continue;
@@ -112,7 +112,7 @@ impl Store {
 
     /// Zeros make the commits of the first lap faster, but double their bytes.
     fn wants_prewrite(&self) -> bool {
-        self.journal.wants_prewrite() && !self.failed.get() && !self.pacer().is_scarce()
+        self.journal.wants_prewrite() && !self.failed.get() && !self.scheduler().is_scarce()
     }
 
     /// Whether there is no reason for the next commit to wait.
@@ -246,7 +246,7 @@ impl Store {
         let mut covered = Vec::with_capacity(self.pending.borrow().len());
         let mut notes_count = 0;
         let direct_writes = &mut *self.direct_writes.borrow_mut();
-        let share = self.pacer().direct_share(clock::monotonic());
+        let share = self.scheduler().direct_share(clock::monotonic());
         loop {
             let Some(log) = self.pending.borrow_mut().pop_front() else {
                 break;

@@ -94,7 +94,7 @@ impl Store {
     async fn commit_due_logs(&self) {
         self.writes.drained().await;
         let (now, bytes_before) = (clock::monotonic(), self.deferred.bytes.get());
-        while bytes_before - self.deferred.bytes.get() < self.pacer().in_flight.limit() {
+        while bytes_before - self.deferred.bytes.get() < self.scheduler().in_flight.limit() {
             let is_due = |(due, _): &mut (Duration, _)| *due <= now || self.defers_too_much();
             let Some((_, log)) = self.deferred.logs.borrow_mut().pop_front_if(is_due) else {
                 break;

@@ -23,7 +23,7 @@ pub(crate) fn with_store(body: impl AsyncFnOnce(Rc<Store>)) {
         late_tail_bytes_max: 0,
         shard: 0,
         directory_locks: DirectoryLocks::default(),
-        pacer: Arc::default(),
+        scheduler: Arc::default(),
     };
     block_on(&ring, async {
         let store = Store::open(ring.clone(), pool, options, Arc::default()).await;

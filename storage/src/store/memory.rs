@@ -90,7 +90,7 @@ impl Store {
     /// caught up.
     pub fn on_second_elapsed(&self) {
         self.memory.limit.borrow_mut().on_second_elapsed();
-        self.pacer().advance(runtime::clock::monotonic());
+        self.scheduler().advance(runtime::clock::monotonic());
         self.measure_space();
         self.close_idle_files();
         self.purge_tickets();

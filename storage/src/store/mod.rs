@@ -64,8 +64,8 @@ use crate::inventory::ListedPartition;
 use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
 use crate::log::reading::window::ScanLimit;
-use crate::pacing::{DirectWrites, DiskPacer};
 use crate::recovery::salvage;
+use crate::scheduler::{DirectWrites, DiskScheduler};
 use runtime::event::Event;
 use runtime::extent::ExtentPool;
 use runtime::histogram::DurationHistogram;
@@ -86,7 +86,7 @@ pub struct StoreOptions {
     pub late_tail_bytes_max: usize,
     pub shard: u32,
     /// Shared by all stores of the directory.
-    pub pacer: Arc<DiskPacer>,
+    pub scheduler: Arc<DiskScheduler>,
     /// Shared by all stores of the directory.
     pub account: Arc<DiskAccount>,
     /// Shared by all stores of the broker.
@@ -231,8 +231,8 @@ impl Store {
         // Recovery may have left salvage files.
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
-            direct_writes: RefCell::new(options.pacer.direct_writes()),
-            writes: Writes::new(&options.pacer),
+            direct_writes: RefCell::new(options.scheduler.direct_writes()),
+            writes: Writes::new(&options.scheduler),
             backlog: Backlog::new(options.tail_bytes_max),
             scans: ScanLimit::new(options.tail_bytes_max),
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
@@ -316,8 +316,8 @@ impl Store {
         self.closing.get()
     }
 
-    pub fn pacer(&self) -> &Arc<DiskPacer> {
-        &self.options.pacer
+    pub fn scheduler(&self) -> &Arc<DiskScheduler> {
+        &self.options.scheduler
     }
 
     #[must_use]

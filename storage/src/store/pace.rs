@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use crate::pacing::MEDIUM_BYTES_MIN;
+use crate::scheduler::MEDIUM_BYTES_MIN;
 
 /// A commit of this size does not wait, because its fixed cost is small in comparison.
 const COMMIT_NOW_BYTES: u64 = 512 * 1024;

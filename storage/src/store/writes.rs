@@ -1,4 +1,4 @@
-//! Makes the writes of one store wait for the scheduler of their directory, and times them. Shell; `pacing` has the rules.
+//! Makes the writes of one store wait for the scheduler of their directory, and times them. Shell; `scheduler` has the rules.
 //!
 //! A commit waits before it gathers, so that at the limit commits grow instead of queueing. Nothing waits for a rate of
 //! operations while the store is closing, while an append waits for room in the journal, or during a checkpoint that a
@@ -14,8 +14,8 @@ use std::time::Duration;
 use async_channel::Sender;
 
 use super::write_counts::{Purpose, WriteCounts};
-use crate::pacing::{
-    Completion, DiskPacer, FairQueue, INTERVAL, LARGE_COMMIT_BYTES_MIN, Permit,
+use crate::scheduler::{
+    Completion, DiskScheduler, FairQueue, INTERVAL, LARGE_COMMIT_BYTES_MIN, Permit,
     WRITE_OVERHEAD_BYTES, Waiter, operations_of,
 };
 use runtime::histogram::DurationHistogram;
@@ -26,7 +26,7 @@ const AT_BUDGET_FOR: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(crate) struct Writes {
-    scheduler: Arc<DiskPacer>,
+    scheduler: Arc<DiskScheduler>,
     /// The writes that wait for their turn, each with its operations.
     queue: RefCell<FairQueue<(u64, Sender<Permit>)>>,
     /// A task serves the queue.
@@ -51,7 +51,7 @@ impl Drop for Urgent<'_> {
 }
 
 impl Writes {
-    pub(super) fn new(scheduler: &Arc<DiskPacer>) -> Rc<Self> {
+    pub(super) fn new(scheduler: &Arc<DiskScheduler>) -> Rc<Self> {
         Rc::new(Self {
             scheduler: Arc::clone(scheduler),
             queue: RefCell::default(),

@@ -1,8 +1,6 @@
 //! Append, read, roll and reopen, after clean and unclean shutdowns.
 
-use std::pin::pin;
 use std::rc::Rc;
-use std::task::{Context, Waker};
 use std::time::Duration;
 
 use runtime::clock::monotonic;

@@ -43,7 +43,7 @@ fn append_until_killed(dir: &Path) {
                 late_tail_bytes_max: 1 << 20,
                 shard,
                 directory_locks: Default::default(),
-                pacer: Default::default(),
+                scheduler: Default::default(),
             };
             let (ring, pool) = (stores[0].ring().clone(), stores[0].pool().clone());
             let listed = Arc::clone(&report.listed);

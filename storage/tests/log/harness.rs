@@ -18,8 +18,8 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
 use storage::log::producer_state::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
-use storage::pacing::DiskPacer;
 use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover_on};
+use storage::scheduler::DiskScheduler;
 use storage::store::{Store, StoreOptions};
 
 pub(crate) const JOURNAL_BYTES: u64 = 1 << 20;
@@ -126,7 +126,7 @@ fn run_here<T>(
             late_tail_bytes_max: setup.late_tail_bytes_max,
             shard: setup.shard,
             directory_locks: Default::default(),
-            pacer: Arc::new(DiskPacer::new(setup.writes_per_second)),
+            scheduler: Arc::new(DiskScheduler::new(setup.writes_per_second)),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(ring, pool, options, listed).await.unwrap();

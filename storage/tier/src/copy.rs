@@ -9,7 +9,7 @@ use bytes::Bytes;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
 use storage::log::Copyable;
 use storage::log::producer_state::producers::{Expiry, Producers};
-use storage::pacing::DiskPacer;
+use storage::scheduler::DiskScheduler;
 use storage::throttle::background_delay;
 use tokio::task::JoinSet;
 
@@ -56,7 +56,7 @@ impl Bucket {
             self.store
                 .put(
                     &key,
-                    self.part(&file, &local.pacer, 0..bytes, &mut scan)
+                    self.part(&file, &local.scheduler, 0..bytes, &mut scan)
                         .await?
                         .into(),
                 )
@@ -64,7 +64,7 @@ impl Bucket {
         } else {
             let mut upload = self.store.put_multipart(&key).await?;
             if let Err(error) = self
-                .send_parts(&mut *upload, &file, &local.pacer, bytes, &mut scan)
+                .send_parts(&mut *upload, &file, &local.scheduler, bytes, &mut scan)
                 .await
             {
                 drop(upload.abort().await); // the first error says more
@@ -121,7 +121,7 @@ impl Bucket {
         &self,
         upload: &mut dyn MultipartUpload,
         file: &DirectFile,
-        pacer: &DiskPacer,
+        scheduler: &DiskScheduler,
         bytes: usize,
         scan: &mut Scan<'_>,
     ) -> Result<()> {
@@ -135,7 +135,7 @@ impl Bucket {
             let part = self
                 .part(
                     file,
-                    pacer,
+                    scheduler,
                     position..bytes.min(position + PART_BYTES),
                     scan,
                 )
@@ -152,12 +152,12 @@ impl Bucket {
     async fn part(
         &self,
         file: &DirectFile,
-        pacer: &DiskPacer,
+        scheduler: &DiskScheduler,
         range: Range<usize>,
         scan: &mut Scan<'_>,
     ) -> Result<Bytes> {
         self.uploads.admit(range.len()).await;
-        tokio::time::sleep(background_delay(pacer, range.len())).await;
+        tokio::time::sleep(background_delay(scheduler, range.len())).await;
         let part = file.read(range.start as u64, range.len()).await;
         let part = part.context(UnreadableSegment)?;
         scan.take(&part).context(UnreadableSegment)?;

@@ -19,7 +19,7 @@ const QUOTA_EXHAUSTED: f64 = 0.5;
 const QUOTA_USED_MIN: f64 = 0.5;
 /// A disk that is saturated for a smaller part of the time may only have paused.
 const DISK_SATURATED: f64 = 0.6;
-/// With writes of this mean size a disk lacks bandwidth. The pacer cannot tell, because it varies only smaller writes.
+/// With writes of this mean size a disk lacks bandwidth. The scheduler cannot tell, because it varies only smaller writes.
 const LARGE_WRITE_BYTES: f64 = 65_536.0;
 /// Writes below this mean size are mostly commits that fewer shards would combine.
 const SMALL_WRITE_BYTES: f64 = 16_384.0;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use storage::pacing::PacingStatus;
+use storage::scheduler::SchedulerStatus;
 use storage::store::{Purpose, Written};
 
 use super::Scrape;
@@ -29,7 +29,7 @@ const BY_PURPOSE: &[Series<Written>] = &[
     ),
 ];
 
-const PACING: &[Series<PacingStatus>] = &[
+const SCHEDULER: &[Series<SchedulerStatus>] = &[
     (
         "millrace_log_dir_limit_bytes_per_second",
         "Write rate at which the disk was last saturated, if it was short of bandwidth; otherwise 0.",
@@ -82,10 +82,13 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         });
     }
-    for (name, help, value) in PACING {
+    for (name, help, value) in SCHEDULER {
         out.many(name, help, |family| {
             for (path, shards) in &directories {
-                family.add(&[("directory", &path.display())], value(shards[0].pacing));
+                family.add(
+                    &[("directory", &path.display())],
+                    value(shards[0].scheduler),
+                );
             }
         });
     }

@@ -87,6 +87,7 @@ impl Default for RingOptions {
 }
 
 /// The backend that executes operations.
+#[expect(clippy::large_enum_variant, reason = "a ring has one, on the heap")]
 enum Driver {
     Kernel(Kernel),
     Polled(Polled),

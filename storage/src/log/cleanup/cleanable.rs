@@ -87,7 +87,7 @@ impl Log {
         }
         let aborted = self.aborted_transactions(first.base_offset, last.end_offset);
         Ok(CleanJob {
-            pacer: Arc::clone(self.store.pacer()),
+            scheduler: Arc::clone(self.store.scheduler()),
             dir: OutputDir {
                 path: self.dir.path.clone(),
                 topic_id: self.id.topic_id,

@@ -13,12 +13,12 @@ use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::writing::disk::write_file;
 use crate::log::{Log, ReadError, StartOffsetError, directory};
-use crate::pacing::DiskPacer;
+use crate::scheduler::DiskScheduler;
 
 /// A sealed segment in which every transaction is decided.
 #[derive(Debug)]
 pub struct Copyable {
-    pub pacer: Arc<DiskPacer>,
+    pub scheduler: Arc<DiskScheduler>,
     pub path: PathBuf,
     pub base_offset: i64,
     pub end_offset: i64,
@@ -104,7 +104,7 @@ impl Log {
         epochs.truncate_from_end(end_offset);
         let path = directory::segment_path(&self.dir.path, base_offset);
         Ok(Some(Copyable {
-            pacer: Arc::clone(self.store.pacer()),
+            scheduler: Arc::clone(self.store.scheduler()),
             path,
             base_offset,
             end_offset,

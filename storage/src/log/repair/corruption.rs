@@ -130,7 +130,7 @@ impl Log {
         let segment = state.by_base(base_offset)?;
         let end_offset = self.end_of_segment(base_offset);
         Some(ScrubJob {
-            pacer: Arc::clone(self.store.pacer()),
+            scheduler: Arc::clone(self.store.scheduler()),
             path: directory::segment_path(&self.dir.path, base_offset),
             base_offset,
             end_offset,

@@ -198,7 +198,7 @@ impl SegmentCopy {
         let checked = async {
             let mut check = SegmentCheck::open(&store.ring, &store.pool, &job).await?;
             while let Some(batch) = check.next().await? {
-                yield_to_producers(store.pacer(), batch.len()).await;
+                yield_to_producers(store.scheduler(), batch.len()).await;
             }
             check.finish()
         };
@@ -235,7 +235,7 @@ impl SegmentCopy {
     }
 
     async fn write_pending(&mut self) -> Result<(), CopyError> {
-        yield_to_producers(self.log.store.pacer(), self.pending.len()).await;
+        yield_to_producers(self.log.store.scheduler(), self.pending.len()).await;
         self.check_current()?;
         let _using = self.log.dir.enter()?;
         let (ring, pool) = (&self.log.store.ring, &self.log.store.pool);

@@ -140,7 +140,7 @@ impl Log {
     /// Reports records for which a producer waits, so that background work makes way for them, and keeps up with them.
     pub fn note_produced(&self, bytes: usize) {
         let passes = u64::from(self.config.get().background_passes);
-        self.store.pacer().note_producer(bytes as u64 * passes);
+        self.store.scheduler().note_producer(bytes as u64 * passes);
     }
 
     fn append_from_client(

@@ -12,7 +12,7 @@ use crate::journal::staging::Staging;
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
 use crate::log::{Log, is_full};
-use crate::pacing::OPERATION_BYTES;
+use crate::scheduler::OPERATION_BYTES;
 use crate::store::Purpose;
 use crate::units::page_floor;
 

@@ -196,8 +196,8 @@ impl SegmentWriter {
         // not split, because each part would cost a disk flush, and neither is one to a saturated disk.
         let apart = write.range.start < fresh_from
             && purpose != Purpose::Direct
-            && !store.pacer().is_scarce();
-        let piece_bytes = store.pacer().piece_bytes();
+            && !store.scheduler().is_scarce();
+        let piece_bytes = store.scheduler().piece_bytes();
         let start = write.range.start;
         if !apart && disk_bytes(&write.slices) <= piece_bytes {
             return (self.write_piece(store, &write.slices, start, 0, purpose)).await;

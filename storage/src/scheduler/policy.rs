@@ -5,8 +5,8 @@
 //! equally near, it rises, except that a lower one is tried now and then. So it settles where both are used up, or at
 //! either end of its range. A pause, or another replica that is slower, lowers both rates alike and does not mislead it.
 //!
-//! If small writes use up the operations, commits are paced a little above the rate that the disk has reached. The backlog then waits
-//! in the shards, where it makes writes larger, and the disk still shows whether it can do more.
+//! If small writes use up the operations, commits are paced a little above the rate that the disk has reached. The
+//! backlog then waits in the shards, where it makes writes larger, and the disk still shows whether it can do more.
 
 use std::collections::VecDeque;
 
@@ -196,7 +196,8 @@ impl Policy {
         }
     }
 
-    /// Returns `None` if both are about equally near to their peaks.
+    /// Operations are scarce if fewer of them have carried more bytes than ever, or if the bytes have fallen while the
+    /// operations stay at their peak. Returns `None` if both are about equally near to their peaks.
     fn scarce_resource(&self, rates: Rates) -> Option<Resource> {
         let bytes = rates.bytes / self.peak.bytes;
         let operations = rates.operations / self.peak.operations;

@@ -9,6 +9,7 @@
 //! This file collects the completions and publishes the results. `policy` finds what the disk lacks, `direct` chooses
 //! between journal and segment, and `background` leaves the disk to the producers. A store waits in `store::writes`.
 
+mod atomics;
 mod background;
 mod direct;
 mod fair_queue;
@@ -18,7 +19,6 @@ mod policy;
 mod queue_limit;
 #[cfg(test)]
 mod tests;
-mod timeline;
 
 use std::hash::Hasher as _;
 use std::num::NonZeroU32;
@@ -36,12 +36,12 @@ pub(crate) use self::fair_queue::FairQueue;
 pub(crate) use self::in_flight::{Permit, Waiter};
 pub(crate) use self::operation_limit::{OPERATION_BYTES, operations_of};
 
+use self::atomics::{AtomicRate, CoveredTime, Minimum};
 use self::background::BackgroundRate;
 use self::in_flight::InFlight;
 use self::operation_limit::OperationLimit;
 use self::policy::{Policy, Rates, Resource, Window};
 use self::queue_limit::{Interval, QueueLimit};
-use self::timeline::{AtomicRate, CoveredTime, Minimum};
 
 /// How often the limit of bytes in flight changes.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(50);
@@ -70,9 +70,9 @@ pub(crate) struct Completion {
     pub(crate) end: Duration,
 }
 
-/// What a pacer has found. Rates are per second.
+/// What a scheduler has found. Rates are per second.
 #[derive(Debug, Clone, Copy)]
-pub struct PacingStatus {
+pub struct SchedulerStatus {
     pub bytes_limit: Option<f64>,
     pub operations_limit: Option<f64>,
     pub direct_share: f64,
@@ -86,7 +86,7 @@ pub struct PacingStatus {
 
 /// What the shards and the background threads share about one log directory.
 #[derive(Debug)]
-pub struct DiskPacer {
+pub struct DiskScheduler {
     pub(crate) in_flight: Arc<InFlight>,
     pub(crate) operations: OperationLimit,
     random_seed: Option<u64>,
@@ -142,13 +142,13 @@ struct Findings {
     background_rate: AtomicRate,
 }
 
-impl Default for DiskPacer {
+impl Default for DiskScheduler {
     fn default() -> Self {
         Self::new(None)
     }
 }
 
-impl DiskPacer {
+impl DiskScheduler {
     /// `writes_per_second` replaces the limit of operations that would be found.
     #[must_use]
     pub fn new(writes_per_second: Option<NonZeroU32>) -> Self {
@@ -280,12 +280,12 @@ impl DiskPacer {
         })
     }
 
-    pub fn status(&self) -> PacingStatus {
+    pub fn status(&self) -> SchedulerStatus {
         let short_of = |resource: Resource| {
             Duration::from_nanos(self.found.shortage_nanos[resource as usize].load(Relaxed))
         };
         let limit_of = |resource: Resource| self.found.limits[resource as usize].get();
-        PacingStatus {
+        SchedulerStatus {
             bytes_limit: limit_of(Resource::Bandwidth),
             operations_limit: limit_of(Resource::Operations),
             direct_share: self.found.direct_share.get().unwrap_or(0.0),

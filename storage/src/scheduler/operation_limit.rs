@@ -11,7 +11,7 @@ use std::time::Duration;
 use runtime::timeline::Timeline;
 
 use super::COMMIT_WAIT_MAX;
-use super::timeline::AtomicRate;
+use super::atomics::AtomicRate;
 
 /// Cloud volumes count a larger write as several operations of this size.
 pub(crate) const OPERATION_BYTES: u64 = 256 * 1024;

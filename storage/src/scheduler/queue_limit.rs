@@ -10,16 +10,19 @@ use std::time::Duration;
 const BYTES_MIN: f64 = 512.0 * 1024.0;
 const BYTES_INITIAL: f64 = 4.0 * BYTES_MIN;
 /// The disk has at least this much work, so that it stays busy during a long turn or the page faults of a shard.
-const WORK_TIME_MIN: Duration = Duration::from_millis(4);
+const WORK_TIME_MIN: Duration = Duration::from_millis(10);
 /// A commit is fast if it takes no longer than twice the idle disk's latency, plus this.
 const QUEUE_TIME: Duration = Duration::from_millis(3);
 /// The limit is steady when this part of the time of commits is that of fast ones.
 const FAST_SHARE: f64 = 0.25;
 /// The limit changes in one interval by this multiple of the difference from that share.
 const GAIN: f64 = 0.4;
-/// A stalled shard can hold twice the limit, so the limit rises beyond that while nothing completes. It rises no
-/// further, because the disk itself may hang.
-const SILENT_INTERVALS_MAX: u32 = 4;
+/// A stalled shard can hold twice the limit. So the limit is this multiple while nothing has completed for so many
+/// intervals. It rises no further, because the disk itself may hang.
+const STALLED_FACTOR: f64 = 2.5;
+const STALLED_FROM_INTERVALS: u8 = 2;
+/// The commits after a silence also stand for at most this many of its intervals.
+const SILENT_INTERVALS_MAX: u8 = 8;
 /// The idle disk's latency rises by this factor in an interval, so a single slow commit does not count.
 const LATENCY_GROWTH: f64 = 1.02;
 
@@ -40,7 +43,7 @@ pub(super) struct QueueLimit {
     bytes: f64,
     is_at_minimum: bool,
     idle_latency: Option<Duration>,
-    silent_intervals: u32,
+    silent_intervals: u8,
 }
 
 impl Default for QueueLimit {
@@ -61,7 +64,8 @@ impl QueueLimit {
         reason = "at most a few times the bytes that were in flight"
     )]
     pub(super) fn bytes(&self) -> u64 {
-        self.bytes as u64
+        let is_stalled = self.silent_intervals >= STALLED_FROM_INTERVALS;
+        (self.bytes * if is_stalled { STALLED_FACTOR } else { 1.0 }) as u64
     }
 
     /// The highest latency of a fast commit.
@@ -70,26 +74,24 @@ impl QueueLimit {
     }
 
     pub(super) fn update(&mut self, interval: Interval) {
-        self.update_idle_latency(interval);
-        let factor = self.fast_share(interval).map_or(1.0, |share| {
-            let factor = 1.0 + GAIN * (share - FAST_SHARE);
-            let is_needed = interval.was_used || factor < 1.0;
-            if is_needed { factor } else { 1.0 }
-        });
-        let minimum = BYTES_MIN.max(interval.bytes_per_second * WORK_TIME_MIN.as_secs_f64());
-        self.is_at_minimum = self.bytes * factor <= minimum;
-        self.bytes = (self.bytes * factor).max(minimum);
-    }
-
-    /// Returns `None` if the interval shows nothing about the queue.
-    fn fast_share(&mut self, interval: Interval) -> Option<f64> {
         let commit_time = interval.fast_time + interval.slow_time;
         if commit_time.is_zero() && interval.bytes_per_second <= 0.0 {
-            self.silent_intervals = self.silent_intervals.saturating_add(1);
-            return (self.silent_intervals <= SILENT_INTERVALS_MAX).then_some(1.0);
+            self.silent_intervals = (self.silent_intervals + 1).min(SILENT_INTERVALS_MAX);
+            return;
         }
-        self.silent_intervals = 0;
-        (!commit_time.is_zero()).then(|| interval.fast_time.div_duration_f64(commit_time))
+        let intervals = 1 + i32::from(std::mem::take(&mut self.silent_intervals));
+        self.update_idle_latency(interval);
+        let mut bytes = self.bytes;
+        if !commit_time.is_zero() {
+            let fast_share = interval.fast_time.div_duration_f64(commit_time);
+            let factor = 1.0 + GAIN * (fast_share - FAST_SHARE);
+            if factor < 1.0 || interval.was_used {
+                bytes *= factor.powi(intervals).min(STALLED_FACTOR);
+            }
+        }
+        let minimum = BYTES_MIN.max(interval.bytes_per_second * WORK_TIME_MIN.as_secs_f64());
+        self.is_at_minimum = bytes <= minimum;
+        self.bytes = bytes.max(minimum);
     }
 
     /// A higher latency is the disk's own only while the queue cannot be its cause.

@@ -137,7 +137,7 @@ struct Shard {
 
 #[derive(Default)]
 struct Broker {
-    scheduler: DiskPacer,
+    scheduler: DiskScheduler,
     shards: Vec<Shard>,
     paused_until: Duration,
     queue: VecDeque<Write>,
@@ -166,7 +166,7 @@ struct Outcome {
     /// Of the small producer, if there is one.
     p50: Duration,
     p99: Duration,
-    status: PacingStatus,
+    status: SchedulerStatus,
 }
 
 fn random(seed: u64, now: Duration) -> u64 {
@@ -387,7 +387,7 @@ impl Broker {
 
 impl Shard {
     /// Queues the writes of segments, and returns the commit.
-    fn gather(&mut self, index: usize, scheduler: &DiskPacer, now: Duration) -> Write {
+    fn gather(&mut self, index: usize, scheduler: &DiskScheduler, now: Duration) -> Write {
         let share = scheduler.direct_share(now);
         let (direct, journaled): (Vec<Batch>, Vec<Batch>) =
             (self.pending.drain(..)).partition(|batch| self.direct.choose(batch.2, share));
@@ -509,7 +509,7 @@ fn bulk_keeps_a_disk_busy_whose_latency_or_bandwidth_changes() {
 
 #[test]
 fn a_stalled_shard_does_not_stop_the_others_and_a_hung_disk_gets_a_bounded_queue() {
-    let scheduler = DiskPacer::default();
+    let scheduler = DiskScheduler::default();
     let limit = scheduler.in_flight.limit();
     let _stalled = scheduler.in_flight.take(2 * limit);
     let (next, far_behind) = (
