@@ -17,12 +17,10 @@ const QUEUE_TIME: Duration = Duration::from_millis(3);
 const FAST_SHARE: f64 = 0.25;
 /// The limit changes in one interval by this multiple of the difference from that share.
 const GAIN: f64 = 0.4;
-/// A stalled shard can hold twice the limit. So the limit is this multiple while nothing has completed for so many
-/// intervals. It rises no further, because the disk itself may hang.
-const STALLED_FACTOR: f64 = 2.5;
-const STALLED_FROM_INTERVALS: u8 = 2;
-/// The commits after a silence also stand for at most this many of its intervals.
-const SILENT_INTERVALS_MAX: u8 = 8;
+/// Stalled shards keep what they have in flight. So while nothing completes, the limit rises by this part in each interval
+/// after the first, for at most so many. The rise stays only if a fast commit then shows that the disk did not hang.
+const RISE_IN_SILENCE: f64 = 0.75;
+const SILENT_INTERVALS_MAX: u8 = 64;
 /// The idle disk's latency rises by this factor in an interval, so a single slow commit does not count.
 const LATENCY_GROWTH: f64 = 1.02;
 
@@ -61,11 +59,15 @@ impl QueueLimit {
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "at most a few times the bytes that were in flight"
+        reason = "a bounded multiple of the bytes that were in flight"
     )]
     pub(super) fn bytes(&self) -> u64 {
-        let is_stalled = self.silent_intervals >= STALLED_FROM_INTERVALS;
-        (self.bytes * if is_stalled { STALLED_FACTOR } else { 1.0 }) as u64
+        self.raised_bytes() as u64
+    }
+
+    fn raised_bytes(&self) -> f64 {
+        let rises = self.silent_intervals.saturating_sub(1);
+        self.bytes * (1.0 + RISE_IN_SILENCE * f64::from(rises))
     }
 
     /// The highest latency of a fast commit.
@@ -75,22 +77,26 @@ impl QueueLimit {
 
     pub(super) fn update(&mut self, interval: Interval) {
         let commit_time = interval.fast_time + interval.slow_time;
-        if commit_time.is_zero() && interval.bytes_per_second <= 0.0 {
-            self.silent_intervals = (self.silent_intervals + 1).min(SILENT_INTERVALS_MAX);
+        if commit_time.is_zero() && interval.was_used {
+            if interval.bytes_per_second <= 0.0 {
+                self.silent_intervals = (self.silent_intervals + 1).min(SILENT_INTERVALS_MAX);
+            }
             return;
         }
-        let intervals = 1 + i32::from(std::mem::take(&mut self.silent_intervals));
         self.update_idle_latency(interval);
         let mut bytes = self.bytes;
         if !commit_time.is_zero() {
             let fast_share = interval.fast_time.div_duration_f64(commit_time);
             let factor = 1.0 + GAIN * (fast_share - FAST_SHARE);
-            if factor < 1.0 || interval.was_used {
-                bytes *= factor.powi(intervals).min(STALLED_FACTOR);
+            if factor < 1.0 {
+                bytes *= factor.powi(1 + i32::from(self.silent_intervals));
+            } else if interval.was_used {
+                bytes = self.raised_bytes() * factor;
             }
         }
+        self.silent_intervals = 0;
         let minimum = BYTES_MIN.max(interval.bytes_per_second * WORK_TIME_MIN.as_secs_f64());
-        self.is_at_minimum = bytes <= minimum;
+        self.is_at_minimum = bytes.max(minimum) <= BYTES_MIN;
         self.bytes = bytes.max(minimum);
     }
 

@@ -508,17 +508,29 @@ fn bulk_keeps_a_disk_busy_whose_latency_or_bandwidth_changes() {
 }
 
 #[test]
-fn a_stalled_shard_does_not_stop_the_others_and_a_hung_disk_gets_a_bounded_queue() {
-    let scheduler = DiskScheduler::default();
-    let limit = scheduler.in_flight.limit();
-    let _stalled = scheduler.in_flight.take(2 * limit);
-    let (next, far_behind) = (
-        scheduler.in_flight.take(2 * limit),
-        scheduler.in_flight.take(1),
-    );
-    assert!(!next.is_due());
-    (1..100).for_each(|intervals| scheduler.advance(INTERVAL * intervals));
-    assert!(next.is_due() && !far_behind.is_due());
+fn the_limit_passes_what_stalled_shards_hold_and_stays_only_after_a_fast_commit() {
+    for (commit_ms, stays) in [(1, true), (500, false)] {
+        let scheduler = DiskScheduler::default();
+        let commit = |begin, milliseconds| {
+            scheduler.completed(Completion {
+                bytes: PAGE,
+                is_commit: true,
+                begin,
+                end: begin + Duration::from_millis(milliseconds),
+            });
+        };
+        commit(INTERVAL, 1);
+        let limit = scheduler.in_flight.limit();
+        let _stalled = scheduler.in_flight.take(10 * limit);
+        let next = scheduler.in_flight.take(50 * limit);
+        let far_behind = scheduler.in_flight.take(1);
+        assert!(!next.is_due());
+        (3..200).for_each(|intervals| scheduler.advance(INTERVAL * intervals));
+        assert!(next.is_due());
+        assert!(!far_behind.is_due(), "a hung disk gets a bounded queue");
+        commit(INTERVAL * 200, commit_ms);
+        assert_eq!(next.is_due(), stays);
+    }
 }
 
 #[test]

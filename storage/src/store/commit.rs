@@ -144,8 +144,13 @@ impl Store {
         self.pace.borrow_mut().expect_no_more();
         let begin = clock::monotonic();
         let ready = future::or(self.events.commit.until(is_due), self.writes.drained());
-        let (Ok(()) | Err(tasks::Elapsed)) = tasks::until(begin + COMMIT_WAIT_MAX, ready).await;
-        self.writes.counts.borrow_mut().pace_wait += clock::monotonic() - begin;
+        if self.writes.has_budget() {
+            // Each further commit would take an operation from those writes.
+            ready.await;
+        } else {
+            let (Ok(()) | Err(tasks::Elapsed)) = tasks::until(begin + COMMIT_WAIT_MAX, ready).await;
+        }
+        self.writes.count_saturation(clock::monotonic() - begin);
     }
 
     /// Lists a log for the next commit and the next checkpoint.

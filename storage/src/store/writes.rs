@@ -161,7 +161,7 @@ impl Writes {
             let arrival = clock::latest();
             let permit = self.enter(&self.commit_waiter, bytes).await;
             self.scheduler.queue_waited(arrival, clock::latest());
-            self.counts.borrow_mut().pace_wait += clock::latest() - arrival;
+            self.count_saturation(clock::latest() - arrival);
             Some(permit)
         } else {
             None
@@ -196,7 +196,12 @@ impl Writes {
     /// Counts operations that do not wait. Later ones make up for them.
     pub(crate) fn count(&self, operations: u64) {
         self.counts.borrow_mut().operations += operations;
-        (self.scheduler.operations).overdraw(operations, clock::latest());
+        let limit = &self.scheduler.operations;
+        if self.has_budget() && !self.is_urgent() {
+            limit.reserve(operations, clock::latest());
+        } else {
+            limit.overdraw(operations, clock::latest());
+        }
     }
 
     /// Counts operations, and waits for them only if there is a budget. Returns whether it has waited.
@@ -233,6 +238,13 @@ impl Writes {
         }
         self.count_wait(waiting_since, now);
         true
+    }
+
+    /// Counts the wait of a commit behind other writes. Under a budget they have counted it themselves.
+    pub(super) fn count_saturation(&self, wait: Duration) {
+        if !self.has_budget() {
+            self.counts.borrow_mut().pace_wait += wait;
+        }
     }
 
     fn count_wait(&self, begin: Duration, end: Duration) {
