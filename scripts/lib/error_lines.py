@@ -5,7 +5,9 @@ REFUSED_START = (1, 2)
 FATAL_EXIT = 1
 
 OFFLINE_REPLICA = ("partition stays out of service", "partition offline")
-CORRUPT_REPLICA = (*OFFLINE_REPLICA, "is damaged", "is corrupt: ", "read failed", "cannot be read", "segment file is missing", "past a corrupt batch")
+CORRUPT_REPLICA = (
+    *OFFLINE_REPLICA, "is damaged", "is corrupt: ", "read failed", "cannot be read", "segment file is missing", "past a corrupt batch"
+)
 FAILED_WRITES = (*OFFLINE_REPLICA, "partition fenced", "failed to flush the log", "checkpoint failed", "not closed cleanly")
 FAILED_MAINTENANCE = ("compaction failed", "failed to enforce retention", "failed to delete")
 FAILED_METADATA_LOG = ("metadata log failed", "the metadata log of this node has failed", "(close|read) the metadata log")
