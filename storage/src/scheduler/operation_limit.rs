@@ -91,6 +91,11 @@ impl OperationLimit {
         self.slots.free_from()
     }
 
+    /// Whether the next write could begin at once.
+    pub(crate) fn has_free_slot(&self, now: Duration) -> bool {
+        self.free_from() <= now + self.burst()
+    }
+
     /// Whether a whole burst is available.
     pub(crate) fn is_unused(&self, now: Duration) -> bool {
         self.free_from() <= now

@@ -9,9 +9,8 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::task::{Poll, Waker};
 use std::time::Duration;
-
-use async_channel::Sender;
 
 use super::write_counts::{Purpose, WriteCounts};
 use crate::scheduler::{
@@ -28,7 +27,7 @@ const AT_BUDGET_FOR: Duration = Duration::from_millis(100);
 pub(crate) struct Writes {
     scheduler: Arc<DiskScheduler>,
     /// The writes that wait for their turn, each with its operations.
-    queue: RefCell<FairQueue<(u64, Sender<Permit>)>>,
+    queue: RefCell<FairQueue<(u64, Rc<QueuedWrite>)>>,
     /// A task serves the queue.
     is_dispatching: Cell<bool>,
     queue_waiter: Arc<Waiter>,
@@ -39,6 +38,13 @@ pub(crate) struct Writes {
     budget_waited_until: Cell<Duration>,
     /// The number of [`Urgent`] guards.
     urgent: Cell<usize>,
+}
+
+/// Where a write in the queue receives its permit. The permit of a cancelled write is dropped with it.
+#[derive(Debug, Default)]
+struct QueuedWrite {
+    permit: RefCell<Option<Permit>>,
+    waker: RefCell<Option<Waker>>,
 }
 
 /// While this guard exists, no write of the store waits for a rate of operations.
@@ -87,53 +93,58 @@ impl Writes {
     pub(crate) async fn turn(self: &Rc<Self>, earlier_bytes: u64, bytes: u64) -> Permit {
         let operations = operations_of(bytes);
         let bytes = bytes + WRITE_OVERHEAD_BYTES;
-        if !self.is_busy() && !self.has_budget() {
+        let limit = &self.scheduler.operations;
+        if !self.is_busy() && (!self.has_budget() || limit.has_free_slot(clock::latest())) {
             self.count(operations);
             return self.scheduler.in_flight.take(bytes);
         }
-        let (sender, permit) = async_channel::bounded(1);
-        (self.queue.borrow_mut()).push(earlier_bytes, bytes, (operations, sender));
-        self.wait_in_queue(permit).await
+        let write = Rc::default();
+        (self.queue.borrow_mut()).push(earlier_bytes, bytes, (operations, Rc::clone(&write)));
+        self.wait_in_queue(&write).await
     }
 
     /// Waits until the writes that are queued now have begun, and the disk could take more.
     pub(super) async fn drained(self: &Rc<Self>) {
         if self.is_busy() {
-            let (sender, permit) = async_channel::bounded(1);
-            self.queue.borrow_mut().push_last((0, sender));
-            self.wait_in_queue(permit).await;
+            let write = Rc::default();
+            self.queue.borrow_mut().push_last((0, Rc::clone(&write)));
+            self.wait_in_queue(&write).await;
         }
     }
 
-    async fn wait_in_queue(self: &Rc<Self>, permit: async_channel::Receiver<Permit>) -> Permit {
+    async fn wait_in_queue(self: &Rc<Self>, write: &QueuedWrite) -> Permit {
         if !self.is_dispatching.replace(true) {
             tasks::spawn(Rc::clone(self).dispatch()).detach();
         }
         let arrival = clock::latest();
-        let Ok(permit) = permit.recv().await else {
-            unreachable!("every waiting write gets a permit");
-        };
+        let permit = poll_fn(|context| {
+            write.waker.replace(Some(context.waker().clone()));
+            write.permit.take().map_or(Poll::Pending, Poll::Ready)
+        })
+        .await;
         self.scheduler.queue_waited(arrival, clock::latest());
         permit
     }
 
     /// Takes one turn on the disk after the other, until the queue is empty.
     async fn dispatch(self: Rc<Self>) {
+        let mut writes = Vec::new();
         while !self.queue.borrow().is_empty() {
-            let mut writes = Vec::new();
             let mut turn_bytes = 0;
             let next = |taken_bytes| self.queue.borrow_mut().pop(taken_bytes);
-            while let Some((bytes, (operations, sender))) = next(turn_bytes) {
-                writes.push((bytes, sender));
+            while let Some((bytes, (operations, write))) = next(turn_bytes) {
+                writes.push((bytes, write));
                 turn_bytes += bytes;
                 if self.wait_for_budget(operations).await {
                     break;
                 }
             }
             let mut turn = self.enter(&self.queue_waiter, turn_bytes).await;
-            for (bytes, sender) in writes {
-                // The permit of a cancelled write is dropped.
-                drop(sender.try_send(turn.split_off(bytes)));
+            for (bytes, write) in writes.drain(..) {
+                write.permit.replace(Some(turn.split_off(bytes)));
+                if let Some(waker) = write.waker.take() {
+                    waker.wake();
+                }
             }
         }
         self.is_dispatching.set(false);

@@ -80,6 +80,7 @@ impl<P> Vectors<P> {
     ) {
         self.clear();
         self.parts.extend(parts);
+        self.vectors.reserve(self.parts.len());
         let ranges = self.parts.iter().map(range).filter(|(_, len)| *len > 0);
         self.vectors.extend(ranges.map(|(start, len)| libc::iovec {
             iov_base: start.cast_mut().cast(),
