@@ -16,6 +16,8 @@ use protocol::messages::metadata::{
 };
 
 const FRAME_VERSION: u32 = 1;
+/// Most records fit in a buffer of this size, which then need not grow.
+const USUAL_RECORD_BYTES: usize = 128;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
@@ -42,7 +44,7 @@ macro_rules! metadata_records {
         impl MetadataRecord {
             /// `metadata_version` is the finalized level of that feature.
             pub fn encode(&self, metadata_version: i16) -> Bytes {
-                let mut writer = Writer::new();
+                let mut writer = Writer::with_capacity(USUAL_RECORD_BYTES);
                 writer.unsigned_varint(FRAME_VERSION);
                 match self {
                     $(Self::$variant(message) => {
