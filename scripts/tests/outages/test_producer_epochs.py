@@ -176,6 +176,8 @@ def test_a_transaction_that_an_older_version_left_hanging_can_be_aborted(cluster
 
 def test_sequences_wrap_within_and_between_batches(cluster, shards):
     node = start(cluster, shards)
+    with node.connect() as connection:  # an empty log accepts only the sequence 0
+        assert connection.produce("events", 0, record_batch([b"first"]))["error_code"] == 0
 
     def produce(producer_id: int, sequence: int) -> Fields:
         with node.connect() as connection:
