@@ -21,7 +21,9 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
 
     def has_adapted() -> bool:
         found = node.metric("millrace_log_dir_limit_bytes_per_second")
-        return limit / 2 < found < 2 * limit and node.metric("millrace_log_dir_direct_write_ratio") > 0.3
+        ratio = node.metric("millrace_log_dir_direct_write_ratio")
+        direct_bytes = node.metric("millrace_log_dir_written_bytes_total", purpose="direct")
+        return limit / 2 < found < 2 * limit and ratio > 0.3 and direct_bytes > 0
 
     command = cluster.bench_command("--topic", "t", *LOAD, "--closed", "--outstanding", 2, "--duration", "300s")
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as generator:
@@ -29,7 +31,6 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
             wait_until(has_adapted, "the limit is found", timeout=240, backoff=0.5)
         finally:
             generator.kill()
-    assert node.metric("millrace_log_dir_written_bytes_total", purpose="direct") > 0
     wait_until(lambda: node.metric("millrace_log_dir_direct_write_ratio") == 0, "the idle disk uses the journal again")
 
 
