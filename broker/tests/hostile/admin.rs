@@ -301,8 +301,9 @@ fn metadata_creates_a_bounded_number_of_topics() {
         .filter(|topic| topic.error_code == 0)
         .count();
     assert!((1..20_000).contains(&created), "{created}");
+    // The log lists the new topics, in lines that container runtimes do not split.
     let longest = broker.log().lines().map(str::len).max();
-    assert!(longest < Some(2_000), "a log line of {longest:?} bytes");
+    assert!(longest < Some(16_384), "a log line of {longest:?} bytes");
     broker.assert_healthy();
 }
 
