@@ -12,6 +12,7 @@ use runtime::ring::{File, FileOptions, WriteSync, is_shortage};
 use thiserror::Error;
 
 use crate::log::reading::scan::ScanError;
+use crate::log::reading::window::open_direct;
 use crate::scrub::{ScrubJob, SegmentCheck, SegmentFault};
 use crate::store::Store;
 use crate::units::to_usize;
@@ -94,7 +95,7 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
     /// Writes the copy durably, and returns the digest of what was read from the source.
     async fn write(&self, bytes_max: u64) -> Result<Digest, MoveError> {
         let ring = &self.target.ring;
-        let from = match self.open_to_read(self.from).await {
+        let from = match open_direct(ring, self.from).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(self.unreadable(error)),
             opened => opened.map_err(MoveError::Io),
         }?;
@@ -154,7 +155,7 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
 
     /// Fails unless the copy has what was written to it.
     async fn compare(&self, written: Digest) -> Result<(), MoveError> {
-        let copy = self.open_to_read(&self.to).await?;
+        let copy = open_direct(&self.target.ring, &self.to).await?;
         let mut found = Digest::default();
         for position in (0..self.target.ring.file_len(&copy)?).step_by(PIECE_BYTES) {
             let piece = self.read_piece(&copy, position).await?;
@@ -165,15 +166,6 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
             return Err(MoveError::CorruptCopy(self.to.clone()));
         }
         Ok(())
-    }
-
-    async fn open_to_read(&self, path: &Path) -> io::Result<File> {
-        let options = FileOptions {
-            read: true,
-            direct: true,
-            ..FileOptions::default()
-        };
-        self.target.ring.open(path, options).await
     }
 
     async fn read_piece(&self, file: &File, position: u64) -> io::Result<ExtentWriter> {

@@ -28,7 +28,7 @@ use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::producer_state::transactions::{TransactionEnd, Unsettled};
-use crate::log::reading::window::Window;
+use crate::log::reading::window::{Window, open_direct};
 use crate::log::repair::rebuild::Rebuild;
 use crate::log::repair::segment_end;
 use crate::log::segment::Segment;
@@ -39,7 +39,7 @@ use crate::log::{Log, LogConfig, LogId, OpenError, directory};
 use crate::store::Store;
 use crate::units::{page_floor, to_usize};
 use runtime::extent::PAGE_BYTES;
-use runtime::ring::{File, FileOptions, Ring};
+use runtime::ring::Ring;
 
 /// What the files of a partition hold.
 #[derive(Debug)]
@@ -411,7 +411,9 @@ impl Loaded {
         let covered = point.map_or(0, |point| point.position);
         let stored = read_last_entries(store, dir, base, covered).await;
         let (mut index, stored) = stored.unwrap_or_default();
-        let file = open_direct(ring, dir, base).await.map_err(io)?;
+        let file = open_direct(ring, &directory::segment_path(dir, base))
+            .await
+            .map_err(io)?;
         let file_bytes = ring.file_len(&file).map_err(io)?;
         let aborted_path = directory::txn_index_path(dir, base);
         let aborted_file = ring.read_file_if_there(&aborted_path).map_err(io)?;
@@ -702,7 +704,7 @@ impl Scanned {
 async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Result<()> {
     let ring = &store.ring;
     let pool = &store.pool;
-    let file = open_direct(ring, dir, segment.base_offset).await?;
+    let file = open_direct(ring, &directory::segment_path(dir, segment.base_offset)).await?;
     let first = ring
         .read_at(&file, pool.allocate(PAGE_BYTES), PAGE_BYTES, 0)
         .await?;
@@ -724,14 +726,4 @@ async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Resu
         segment.tail = Tail::from_page(page, block);
     }
     Ok(())
-}
-
-async fn open_direct(ring: &Ring, dir: &Path, base: i64) -> io::Result<File> {
-    let options = FileOptions {
-        read: true,
-        direct: true,
-        ..Default::default()
-    };
-    ring.open(&directory::segment_path(dir, base), options)
-        .await
 }

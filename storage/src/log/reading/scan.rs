@@ -7,9 +7,9 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::ReadError;
 use crate::log::reading::batch_rules::OffsetOrder;
-use crate::log::reading::window::Window;
+use crate::log::reading::window::{Window, open_direct};
 use runtime::extent::ExtentPool;
-use runtime::ring::{File, FileOptions, Ring};
+use runtime::ring::Ring;
 use thiserror::Error;
 
 /// Why a scan stopped before the end of the segment.
@@ -59,15 +59,8 @@ impl SegmentScan {
         bytes: u64,
     ) -> Result<Self, ScanError> {
         let base_offset = order.next_offset;
-        let options = FileOptions {
-            read: true,
-            direct: true,
-            ..Default::default()
-        };
-        let file: File = ring
-            .open(path, options)
-            .await
-            .map_err(unreadable(base_offset))?;
+        let file = open_direct(ring, path).await;
+        let file = file.map_err(unreadable(base_offset))?;
         Ok(Self {
             window: Window::new(ring, pool, &file, 0),
             base_offset,

@@ -296,11 +296,7 @@ impl SharedFile {
         if let Some(file) = self.state().open_file()? {
             return Ok(file);
         }
-        let options = FileOptions {
-            read: true,
-            ..Default::default()
-        };
-        let opened = ring.open(&self.path, options).await;
+        let opened = ring.open(&self.path, FileOptions::default()).await;
         let mut state = self.state();
         if let Some(file) = state.open_file()? {
             return Ok(file);

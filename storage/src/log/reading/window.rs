@@ -1,12 +1,13 @@
 //! A sliding window over a file that moves forward with a scan and reads ahead. Shell.
 
 use std::io;
+use std::path::Path;
 
 use async_lock::{Semaphore, SemaphoreGuard};
 
 use crate::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentWriter};
-use runtime::ring::{File, Ring};
+use runtime::ring::{File, FileOptions, Ring};
 use runtime::tasks::{self, Task};
 
 /// Most scans are short, so reads start at this size and grow.
@@ -32,6 +33,15 @@ impl ScanLimit {
         }
         Some(self.0.acquire().await)
     }
+}
+
+/// Opens a file for reads that bypass the page cache.
+pub(in crate::log) async fn open_direct(ring: &Ring, path: &Path) -> io::Result<File> {
+    let options = FileOptions {
+        direct: true,
+        ..FileOptions::default()
+    };
+    ring.open(path, options).await
 }
 
 /// The buffered part of a file that is being scanned.
