@@ -43,7 +43,7 @@ impl AbortedTransaction {
     }
 }
 
-/// The size and the checksum of a transaction index file.
+/// The size and the checksum of a file, such as a transaction index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Digest {
     pub bytes: u64,

@@ -6,11 +6,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crc32c::crc32c_append;
 use runtime::extent::ExtentWriter;
 use runtime::ring::{File, FileOptions, WriteSync, is_shortage};
 use thiserror::Error;
 
+use crate::log::indexes::aborted::Digest;
 use crate::log::reading::scan::ScanError;
 use crate::log::reading::window::open_direct;
 use crate::scrub::{ScrubJob, SegmentCheck, SegmentFault};
@@ -52,20 +52,6 @@ pub(super) struct FileCopy<'a, P> {
     pub(super) pace: P,
 }
 
-/// The size and the checksum of a file's content.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Digest {
-    bytes: u64,
-    crc: u32,
-}
-
-impl Digest {
-    fn add(&mut self, bytes: &[u8]) {
-        self.bytes += bytes.len() as u64;
-        self.crc = crc32c_append(self.crc, bytes);
-    }
-}
-
 impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
     /// Copies a file that has no batches.
     pub(super) async fn copy_file(&self) -> Result<(), MoveError> {
@@ -76,20 +62,15 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
     /// Copies the batches of a segment.
     pub(super) async fn copy_segment(&self, job: &ScrubJob) -> Result<(), MoveError> {
         let written = self.write(job.bytes).await?;
-        let fault = match self.scan(job).await? {
-            Ok(found) if found == written => return Ok(()),
-            Ok(_) => return Err(MoveError::CorruptCopy(self.to.clone())),
-            Err(SegmentFault::Scan {
-                error: ScanError::Io { error, .. },
-                ..
-            }) => return Err(error.into()),
-            Err(fault) => fault,
-        };
-        self.compare(written).await?;
-        Err(MoveError::CorruptSource {
-            path: self.from.to_owned(),
-            cause: fault.to_string(),
-        })
+        match self.scan(job).await {
+            Ok(found) if found == written => Ok(()),
+            Ok(_) => Err(MoveError::CorruptCopy(self.to.clone())),
+            Err(fault @ MoveError::CorruptSource { .. }) => {
+                self.compare(written).await?;
+                Err(fault)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Writes the copy durably, and returns the digest of what was read from the source.
@@ -114,7 +95,8 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
             let piece = self.read_piece(&from, position).await;
             let mut piece = piece.map_err(|error| self.unreadable(error))?;
             let read = piece.as_slice().get(..length);
-            digest.add(read.ok_or_else(|| self.unreadable(io::ErrorKind::UnexpectedEof.into()))?);
+            let read = read.ok_or_else(|| self.unreadable(io::ErrorKind::UnexpectedEof.into()))?;
+            digest = digest.followed_by(read);
             piece.zero_page_tail();
             let padded = piece.padded_slice(0..piece.len());
             ring.write_at(&to, [padded], position, WriteSync::None)
@@ -126,31 +108,33 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
         Ok(digest)
     }
 
-    /// Verifies the batches of the copy, and returns their digest. The outer error is that of the pace.
-    async fn scan(&self, job: &ScrubJob) -> io::Result<Result<Digest, SegmentFault>> {
+    /// Verifies the batches of the copy, and returns their digest. It attributes an invalid batch to the source, which the
+    /// caller has to confirm.
+    async fn scan(&self, job: &ScrubJob) -> Result<Digest, MoveError> {
         let job = ScrubJob {
             path: self.to.clone(),
             ..job.clone()
         };
-        let mut check = match SegmentCheck::open(&self.target.ring, &self.target.pool, &job).await {
-            Ok(check) => check,
-            Err(fault) => return Ok(Err(fault)),
+        let failed = |fault| match fault {
+            SegmentFault::Scan {
+                error: ScanError::Io { error, .. },
+                ..
+            } => MoveError::Io(error),
+            SegmentFault::Scan { .. } | SegmentFault::Epoch(_) => corrupt_source(self.from, &fault),
         };
+        let check = SegmentCheck::open(&self.target.ring, &self.target.pool, &job);
+        let mut check = check.await.map_err(failed)?;
         let mut digest = Digest::default();
         let mut unpaced = 0;
-        loop {
-            match check.next().await {
-                Ok(Some(batch)) => {
-                    digest.add(batch);
-                    unpaced += batch.len();
-                }
-                Ok(None) => return Ok(check.finish().map(|()| digest)),
-                Err(fault) => return Ok(Err(fault)),
-            }
+        while let Some(batch) = check.next().await.map_err(failed)? {
+            digest = digest.followed_by(batch);
+            unpaced += batch.len();
             if unpaced >= PIECE_BYTES {
                 (self.pace)(Transfer::Verified(std::mem::take(&mut unpaced))).await?;
             }
         }
+        check.finish().map_err(failed)?;
+        Ok(digest)
     }
 
     /// Fails unless the copy has what was written to it.
@@ -159,7 +143,7 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
         let mut found = Digest::default();
         for position in (0..self.target.ring.file_len(&copy)?).step_by(PIECE_BYTES) {
             let piece = self.read_piece(&copy, position).await?;
-            found.add(piece.as_slice());
+            found = found.followed_by(piece.as_slice());
             (self.pace)(Transfer::Verified(piece.len())).await?;
         }
         if found != written {
@@ -178,9 +162,13 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
         if is_shortage(&error) {
             return MoveError::Io(error);
         }
-        MoveError::CorruptSource {
-            path: self.from.to_owned(),
-            cause: error.to_string(),
-        }
+        corrupt_source(self.from, &error)
+    }
+}
+
+pub(super) fn corrupt_source(path: &Path, cause: &dyn ToString) -> MoveError {
+    MoveError::CorruptSource {
+        path: path.to_owned(),
+        cause: cause.to_string(),
     }
 }

@@ -21,7 +21,7 @@ use runtime::clock;
 use crate::log::cleanup::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
 use crate::log::directory_access::PartitionDir;
-use crate::log::opening::file_copy::{FileCopy, MoveError, Transfer};
+use crate::log::opening::file_copy::{FileCopy, MoveError, Transfer, corrupt_source};
 use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId};
 use crate::store::Store;
@@ -75,10 +75,8 @@ impl Move {
         log.dir.ensure(&log.store).await?;
         if !Self::was_started(&target, &log.id) {
             let _locked = target.options.directory_locks.lock(&future).await;
-            make_dir(ring, &target.pool, &future, log.id.topic_id, &|topic_id| {
-                target.is_deleted_topic(topic_id)
-            })
-            .await?;
+            let is_deleted = |topic_id| target.is_deleted_topic(topic_id);
+            make_dir(ring, &target.pool, &future, log.id.topic_id, &is_deleted).await?;
         }
         ring.sync_dir(&target.options.data_dir).await?;
         Ok(Self {
@@ -99,10 +97,7 @@ impl Move {
         &mut self,
         pace: &impl AsyncFn(Transfer, i64) -> io::Result<()>,
     ) -> Result<(), MoveError> {
-        loop {
-            let Some((base, is_sealed)) = self.next_segment() else {
-                return Ok(());
-            };
+        while let Some((base, is_sealed)) = self.next_segment() {
             pace(Transfer::Copied(0), base).await?;
             if !is_sealed {
                 self.log.until_truncated().await;
@@ -111,15 +106,13 @@ impl Move {
                 continue;
             }
             let pace = async |transfer| pace(transfer, base).await;
-            match self.copy_segment(base, &pace).await {
-                Err(MoveError::CorruptSource { path, .. }) if !self.is_current(&path) => {
-                    self.log.until_truncated().await;
-                    continue;
-                }
-                copied => copied.inspect_err(|error| self.report(error))?,
+            if self.is_copied(self.copy_segment(base, &pace).await)? {
+                self.copied.insert(base);
+            } else {
+                self.log.until_truncated().await;
             }
-            self.copied.insert(base);
         }
+        Ok(())
     }
 
     /// The first uncopied segment and whether it is sealed, or `None` if little is left.
@@ -167,11 +160,8 @@ impl Move {
             return Ok(false);
         }
         old.ensure(&source).await?;
-        match self.copy_rest().await {
-            Err(MoveError::CorruptSource { path, .. }) if !self.is_current(&path) => {
-                return Ok(false);
-            }
-            copied => copied.inspect_err(|error| self.report(error))?,
+        if !self.is_copied(self.copy_rest().await)? {
+            return Ok(false);
         }
         let ring = &source.ring;
         let target_dir = target_path(&self.target, &log.id);
@@ -265,11 +255,7 @@ impl Move {
         if let Err(error) = self.log.check_segment_files(base).await
             && error.is_corruption()
         {
-            let cause = error.to_string();
-            return Err(MoveError::CorruptSource {
-                path: segment,
-                cause,
-            });
+            return Err(corrupt_source(&segment, &error));
         }
         let copy = self.copy_of(&segment, pace);
         // An empty segment may have no file yet.
@@ -307,11 +293,16 @@ impl Move {
         }
     }
 
-    fn report(&self, error: &MoveError) {
-        if let MoveError::CorruptSource { path, .. } = error {
+    /// Returns false if the copy has to be repeated because its source has changed. Reports a corrupt source.
+    fn is_copied(&self, result: Result<(), MoveError>) -> Result<bool, MoveError> {
+        if let Err(error @ MoveError::CorruptSource { path, .. }) = &result {
+            if !self.is_current(path) {
+                return Ok(false);
+            }
             tracing::error!(partition = %self.log.id, "{error}; the broker repairs it from another replica; if there is none, see `millrace log repair`");
             self.log.report_corruption(segment_base_of(path));
         }
+        result.map(|()| true)
     }
 
     /// Switches the log to the target store.
