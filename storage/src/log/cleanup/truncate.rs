@@ -209,11 +209,7 @@ impl Log {
 
     /// Steps 2 to 5.
     async fn truncate_files(&self, truncation: &Truncation) -> Result<State, OpenError> {
-        let dir = &self.dir.path;
-        let io = |source| OpenError::Io {
-            path: dir.clone(),
-            source,
-        };
+        let io = OpenError::io(&self.dir.path);
         self.store.forget_noted(&self.id).await.map_err(io)?;
         if let Truncation::EndBefore(end_offset) = *truncation
             && end_offset >= self.start_offset()
@@ -254,10 +250,7 @@ impl Log {
 
     /// Steps 3 to 5, for the batches that contain `end_offset` or a later offset.
     async fn truncate_segments(&self, end_offset: i64) -> Result<State, OpenError> {
-        let io = |source| OpenError::Io {
-            path: self.dir.path.clone(),
-            source,
-        };
+        let io = OpenError::io(&self.dir.path);
         let before = self.offsets();
         let offsets = PartitionOffsets {
             first_dirty: before.first_dirty.min(end_offset.max(0)),

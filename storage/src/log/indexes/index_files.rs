@@ -321,7 +321,7 @@ fn positions_of(entries: Range<usize>, entry_bytes: usize) -> Range<u64> {
     (entries.start * entry_bytes) as u64..(entries.end * entry_bytes) as u64
 }
 
-/// Whether the error means that an index file is missing, too short or corrupt.
+/// Whether the error means that a file is missing, too short or corrupt.
 pub(in crate::log) fn is_invalid(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
     matches!(error.kind(), InvalidData | NotFound | UnexpectedEof)

@@ -104,12 +104,9 @@ impl Log {
         config: LogConfig,
     ) -> Result<Rc<Self>, OpenError> {
         let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
-        let io = |source| OpenError::Io {
-            path: path.clone(),
-            source,
-        };
+        let io = OpenError::io(&path);
         if store.attach_salvaged_entries(&id).await.map_err(io)? {
-            return Err(OpenError::NeedsRecovery { path });
+            return Err(OpenError::NeedsRecovery { path: path.clone() });
         }
         // The load changes files, so a new topic of this name must not take the path meanwhile.
         let _locked = store.options.directory_locks.lock(&path).await;
@@ -147,10 +144,7 @@ pub(in crate::log) async fn load_state(
     dir: &Path,
     rules: &LoadRules,
 ) -> Result<State, OpenError> {
-    let io = |source| OpenError::Io {
-        path: dir.to_owned(),
-        source,
-    };
+    let io = OpenError::io(dir);
     let load_time_ms = store.load_time_ms();
     let mut loaded = load(store, dir, rules).await?;
     loaded.producers.estimate_last_writes(load_time_ms);
@@ -161,10 +155,7 @@ pub(in crate::log) async fn load_state(
 /// Reads what a partition's directory holds and scans what the recovery point does not cover.
 async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, OpenError> {
     let ring = &store.ring;
-    let io = |source| OpenError::Io {
-        path: dir.to_owned(),
-        source,
-    };
+    let io = OpenError::io(dir);
     if let Some(repair_error) = repair_in_progress(ring, dir).map_err(io)? {
         return Err(repair_error);
     }
@@ -318,7 +309,8 @@ impl Loaded {
             }
             if base == self.end_offset || gap.contains(&base) {
                 self.check_gap_before(base, end.2).map_err(corrupt)?;
-                let (scan, reason) = self.scan_segment(store, dir, base, rules).await?;
+                let scanned = self.scan_segment(store, dir, base, rules).await;
+                let (scan, reason) = scanned.map_err(OpenError::io(dir))?;
                 if rules.end_offset == i64::MAX {
                     self.note_synced_segment();
                 }
@@ -401,22 +393,16 @@ impl Loaded {
         dir: &Path,
         base: i64,
         rules: &LoadRules,
-    ) -> Result<(TailScan, EndReason), OpenError> {
+    ) -> io::Result<(TailScan, EndReason)> {
         let ring = &store.ring;
-        let io = |source| OpenError::Io {
-            path: dir.to_owned(),
-            source,
-        };
         let point = self.point.filter(|point| point.segment_base == base);
         let covered = point.map_or(0, |point| point.position);
         let stored = read_last_entries(store, dir, base, covered).await;
         let (mut index, stored) = stored.unwrap_or_default();
-        let file = open_direct(ring, &directory::segment_path(dir, base))
-            .await
-            .map_err(io)?;
-        let file_bytes = ring.file_len(&file).map_err(io)?;
+        let file = open_direct(ring, &directory::segment_path(dir, base)).await?;
+        let file_bytes = ring.file_len(&file)?;
         let aborted_path = directory::txn_index_path(dir, base);
-        let aborted_file = ring.read_file_if_there(&aborted_path).map_err(io)?;
+        let aborted_file = ring.read_file_if_there(&aborted_path)?;
         let aborted_file = aborted_file.unwrap_or_default();
         // Without a recovery point in this segment, no entry of the file is trusted.
         let covered_offset = point.map_or(base, |point| point.end_offset);
@@ -431,7 +417,7 @@ impl Loaded {
         let mut needed = BATCH_HEADER_BYTES;
         let reason = loop {
             let position = scan.position();
-            let bytes = window.at(position, needed).await.map_err(io)?;
+            let bytes = window.at(position, needed).await?;
             if bytes.len() < needed {
                 break EndReason::EndOfFile; // even if the file was longer a moment ago
             }

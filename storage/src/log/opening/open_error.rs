@@ -1,10 +1,11 @@
 //! Errors from opening a partition. Pure.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use crate::log::indexes::index_files::is_invalid;
 use crate::log::is_full;
 use crate::log::opening::tail_scan::DurableDataLost;
 use runtime::ring::is_shortage;
@@ -43,14 +44,19 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    /// Returns a function that adds the partition's directory to an I/O error.
+    pub(crate) fn io(dir: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| Self::Io {
+            path: dir.to_owned(),
+            source,
+        }
+    }
+
     /// Whether the partition's files are missing or corrupt, as opposed to a disk that fails or denies access.
     #[must_use]
     pub fn is_data_loss(&self) -> bool {
-        use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
         match self {
-            Self::Io { source, .. } => {
-                matches!(source.kind(), InvalidData | NotFound | UnexpectedEof)
-            }
+            Self::Io { source, .. } => is_invalid(source),
             Self::Corrupt { .. }
             | Self::Missing { .. }
             | Self::NeedsRecovery { .. }
@@ -61,12 +67,6 @@ impl OpenError {
     /// Whether the error is retriable: a lack of space, file descriptors or memory.
     #[must_use]
     pub fn is_shortage(&self) -> bool {
-        match self {
-            Self::Io { source, .. } => is_shortage(source) || is_full(source),
-            Self::Corrupt { .. }
-            | Self::Missing { .. }
-            | Self::NeedsRecovery { .. }
-            | Self::RepairInProgress { .. } => false,
-        }
+        matches!(self, Self::Io { source, .. } if is_shortage(source) || is_full(source))
     }
 }
