@@ -148,14 +148,8 @@ impl Log {
     /// Creates an empty log. Does no I/O: the first flush creates the directory and the files.
     #[must_use]
     pub fn create(store: &Rc<Store>, id: LogId, config: LogConfig) -> Rc<Self> {
-        let created_ms = runtime::clock::now_ms();
-        Self::from_state(
-            store,
-            id,
-            config,
-            State::new(Segment::new(0, created_ms)),
-            false,
-        )
+        let state = State::new(Segment::new(0, runtime::clock::now_ms()));
+        Self::from_state(store, id, config, state, false)
     }
 
     /// Whether the partition has files. Also true if an error prevents finding out.
@@ -178,14 +172,10 @@ impl Log {
     ) -> Rc<Self> {
         let stable = state.last_stable_offset(state.end_offset);
         let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
+        let dir = PartitionDir::new(store, path, id.clone(), dir_exists);
         let log = Rc::new_cyclic(|this| Self {
             this: this.clone(),
-            dir: Replaceable::new(Rc::new(PartitionDir::new(
-                store,
-                path,
-                id.clone(),
-                dir_exists,
-            ))),
+            dir: Replaceable::new(Rc::new(dir)),
             id,
             store: Replaceable::new(Rc::clone(store)),
             config: Cell::new(config),

@@ -22,7 +22,7 @@ use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 const INDEXED_END_BYTES: u64 = 1024 * 1024;
 
 /// `gathered <= appended`; `flushed <= issued` (whole pages) `<= appended`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Segment {
     pub(crate) base_offset: i64,
     pub(crate) created_ms: i64,
@@ -73,6 +73,12 @@ pub(crate) enum Stage {
     },
 }
 
+impl Default for Stage {
+    fn default() -> Self {
+        Self::Open(None)
+    }
+}
+
 /// A write of pages to the segment's file. The first page is a separate slice, and the last one is
 /// padded if the range ends inside it.
 #[derive(Debug)]
@@ -97,23 +103,7 @@ impl Segment {
         Self {
             base_offset,
             created_ms,
-            appended_ms: 0,
-            first_timestamp: None,
-            appended: 0,
-            gathered: 0,
-
-            issued: 0,
-            writes: VecDeque::new(),
-            flushed: 0,
-            loaded: 0,
-            index: Index::default(),
-            index_saved: 0,
-            aborted: AbortedIndex::default(),
-            aborted_saved: 0,
-            tail: Tail::default(),
-            files: SegmentFiles::default(),
-            corrupt_ranges: Vec::new(),
-            stage: Stage::Open(None),
+            ..Self::default()
         }
     }
 

@@ -14,7 +14,7 @@ use crate::log::reading::segment_files::SegmentFiles;
 use crate::log::segment::{Segment, Stage};
 
 /// `tier_start <= start_offset <= end_offset`, and `committed_offset <= gathered_offset <= end_offset`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct State {
     /// Oldest first; the last one is written to. Never empty.
     pub(crate) segments: VecDeque<Segment>,
@@ -94,32 +94,13 @@ impl State {
         Self {
             segments: VecDeque::from([segment]),
             start_offset: base_offset,
-            tier_start: None,
-            first_dirty: 0,
-            gaps_below: 0,
             end_offset: base_offset,
             gathered_offset: base_offset,
             committed_offset: base_offset,
-            required_offset: 0,
-            relaxed_offset: 0,
-            earlier_epochs_offset: 0,
-            producers: Producers::default(),
-            unsettled: Unsettled::default(),
-            epochs: LeaderEpochs::default(),
             epochs_saved: true,
-            saved: RecoveryPoint {
-                end_offset: base_offset,
-                segment_base: base_offset,
-                position: 0,
-            },
-            snapshots: Vec::new(),
-            note: Note::default(),
-            note_repeats: 0,
-            commits: Commits::default(),
-            listed: QueuedFor::default(),
-            blocks_waiting: 0,
+            saved: RecoveryPoint::at_roll(base_offset),
             closed_at: Some(base_offset),
-            failed: false,
+            ..Self::default()
         }
     }
 

@@ -131,25 +131,11 @@ impl Log {
         let pool = &self.store.pool;
         let dir = &self.dir.path;
         let end_offset = tier.end_offset;
-        let point = RecoveryPoint {
-            end_offset,
-            segment_base: end_offset,
-            position: 0,
-        };
-        write_file(
-            ring,
-            pool,
-            &directory::staged_path(dir, end_offset),
-            &snapshot::encode(&point, &tier.producers, None),
-        )
-        .await?;
-        write_file(
-            ring,
-            pool,
-            &dir.join(directory::EPOCHS_FILE),
-            tier.epochs.to_text().as_bytes(),
-        )
-        .await?;
+        let staged = snapshot::encode(&RecoveryPoint::at_roll(end_offset), &tier.producers, None);
+        let path = directory::staged_path(dir, end_offset);
+        write_file(ring, pool, &path, &staged).await?;
+        let path = dir.join(directory::EPOCHS_FILE);
+        write_file(ring, pool, &path, tier.epochs.to_text().as_bytes()).await?;
         ring.sync_dir(dir).await?;
         self.save_offsets(PartitionOffsets {
             log_start: end_offset,

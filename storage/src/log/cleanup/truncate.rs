@@ -313,11 +313,7 @@ impl Log {
         if is_later {
             self.save_offsets(offsets).await?;
         }
-        let point = RecoveryPoint {
-            end_offset: start_offset,
-            segment_base: start_offset,
-            position: 0,
-        };
+        let point = RecoveryPoint::at_roll(start_offset);
         let ring = &self.store.ring;
         let pool = &self.store.pool;
         let dir = &self.dir.path;

@@ -67,7 +67,7 @@ pub(crate) struct Loaded {
 }
 
 /// A segment that was scanned.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(in crate::log) struct Scanned {
     pub(in crate::log) base_offset: i64,
     pub(in crate::log) bytes: u64,
@@ -673,19 +673,13 @@ impl Scanned {
     }
 
     fn empty(base_offset: i64) -> Self {
-        let index = Index::default();
         Self {
             base_offset,
-            bytes: 0,
-            file_bytes: 0,
-            index,
-            index_file: Vec::new(),
-            aborted: AbortedIndex::default(),
-            aborted_file: Vec::new(),
-            is_in_backup: false,
+            ..Self::default()
         }
     }
 }
+
 /// Reads the timestamp of the first batch, and the partial last page that appends will fill.
 async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Result<()> {
     let ring = &store.ring;

@@ -36,7 +36,7 @@ pub enum SnapshotError {
 }
 
 /// A point up to which a log is safely in its segments.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecoveryPoint {
     /// First offset not covered.
     pub end_offset: i64,
