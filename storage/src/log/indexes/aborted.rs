@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::{Buf as _, BufMut as _};
 use foldhash::HashMap;
 use protocol::records::BatchHeader;
 
@@ -31,15 +32,11 @@ pub struct AbortedTransaction {
 
 impl AbortedTransaction {
     fn encode(&self, bytes: &mut Vec<u8>) {
-        bytes.extend_from_slice(&VERSION.to_be_bytes());
-        for field in [
-            self.producer_id,
-            self.first_offset,
-            self.last_offset,
-            self.last_stable_offset,
-        ] {
-            bytes.extend_from_slice(&field.to_be_bytes());
-        }
+        bytes.put_i16(VERSION);
+        bytes.put_i64(self.producer_id);
+        bytes.put_i64(self.first_offset);
+        bytes.put_i64(self.last_offset);
+        bytes.put_i64(self.last_stable_offset);
     }
 }
 
@@ -303,22 +300,16 @@ pub(crate) fn restore_open_at(offset: i64, file: &[u8], producers: &mut Producer
     }
 }
 
-fn decode_entry(bytes: &[u8]) -> Option<AbortedTransaction> {
-    let (version, rest) = bytes.split_first_chunk()?;
-    let (producer_id, rest) = rest.split_first_chunk()?;
-    let (first_offset, rest) = rest.split_first_chunk()?;
-    let (last_offset, rest) = rest.split_first_chunk()?;
-    let (last_stable_offset, _) = rest.split_first_chunk()?;
+fn decode_entry(mut bytes: &[u8]) -> Option<AbortedTransaction> {
+    let version = bytes.try_get_i16().ok()?;
     let entry = AbortedTransaction {
-        producer_id: i64::from_be_bytes(*producer_id),
-        first_offset: i64::from_be_bytes(*first_offset),
-        last_offset: i64::from_be_bytes(*last_offset),
-        last_stable_offset: i64::from_be_bytes(*last_stable_offset),
+        producer_id: bytes.try_get_i64().ok()?,
+        first_offset: bytes.try_get_i64().ok()?,
+        last_offset: bytes.try_get_i64().ok()?,
+        last_stable_offset: bytes.try_get_i64().ok()?,
     };
     // A transaction has at least one record before its marker.
-    let is_whole = i16::from_be_bytes(*version) == VERSION
-        && entry.first_offset >= 0
-        && entry.first_offset < entry.last_offset;
+    let is_whole = version == VERSION && (0..entry.last_offset).contains(&entry.first_offset);
     is_whole.then_some(entry)
 }
 

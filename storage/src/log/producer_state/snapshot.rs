@@ -5,6 +5,7 @@
 //! It is written at most checkpoints, and at each roll and close. Recovery need not scan anything
 //! before it.
 
+use bytes::{Buf as _, BufMut as _, TryGetError};
 use protocol::types::Uuid;
 use thiserror::Error;
 
@@ -33,6 +34,12 @@ pub enum SnapshotError {
     Corrupt,
     #[error("snapshot of format {version}, this version reads {VERSION}")]
     UnknownVersion { version: u32 },
+}
+
+impl From<TryGetError> for SnapshotError {
+    fn from(_: TryGetError) -> Self {
+        Self::Corrupt
+    }
 }
 
 /// A point up to which a log is safely in its segments.
@@ -96,33 +103,27 @@ pub fn encode(
 ) -> Vec<u8> {
     let mut bytes =
         Vec::with_capacity(HEADER_BYTES + producers.len() * (PRODUCER_BYTES + MARK_BYTES));
-    bytes.extend_from_slice(&MAGIC.to_be_bytes());
-    bytes.extend_from_slice(&[0; 4]);
-    bytes.extend_from_slice(&VERSION.to_be_bytes());
-    bytes.extend_from_slice(
-        &u32::try_from(producers.len())
-            .unwrap_or(u32::MAX)
-            .to_be_bytes(),
-    );
-    bytes.extend_from_slice(&point.end_offset.to_be_bytes());
-    bytes.extend_from_slice(&point.segment_base.to_be_bytes());
-    bytes.extend_from_slice(&point.position.to_be_bytes());
+    bytes.put_u32(MAGIC);
+    bytes.put_u32(0);
+    bytes.put_u32(VERSION);
+    bytes.put_u32(u32::try_from(producers.len()).unwrap_or(u32::MAX));
+    bytes.put_i64(point.end_offset);
+    bytes.put_i64(point.segment_base);
+    bytes.put_u64(point.position);
     bytes.resize(HEADER_BYTES, 0);
     for (producer_id, producer) in producers.iter() {
-        bytes.extend_from_slice(&producer_id.to_be_bytes());
-        bytes.extend_from_slice(&producer.epoch.to_be_bytes());
-        bytes.extend_from_slice(&producer.last_timestamp.to_be_bytes());
-        bytes.extend_from_slice(&producer.coordinator_epoch.to_be_bytes());
-        let txn_first_offset = producer.txn_first_offset.unwrap_or(NO_OFFSET);
-        bytes.extend_from_slice(&txn_first_offset.to_be_bytes());
-        let count = u8::try_from(producer.marks().len()).unwrap_or(0);
-        bytes.push(count);
+        bytes.put_i64(producer_id);
+        bytes.put_i16(producer.epoch);
+        bytes.put_i64(producer.last_timestamp);
+        bytes.put_i32(producer.coordinator_epoch);
+        bytes.put_i64(producer.txn_first_offset.unwrap_or(NO_OFFSET));
+        bytes.put_u8(u8::try_from(producer.marks().len()).unwrap_or(0));
         for mark in producer.marks() {
-            bytes.extend_from_slice(&mark.first_sequence.to_be_bytes());
-            bytes.extend_from_slice(&mark.last_sequence.to_be_bytes());
-            bytes.extend_from_slice(&mark.base_offset.to_be_bytes());
-            bytes.extend_from_slice(&mark.last_offset.to_be_bytes());
-            bytes.extend_from_slice(&mark.timestamp.to_be_bytes());
+            bytes.put_i32(mark.first_sequence);
+            bytes.put_i32(mark.last_sequence);
+            bytes.put_i64(mark.base_offset);
+            bytes.put_i64(mark.last_offset);
+            bytes.put_i64(mark.timestamp);
         }
     }
     if let Some(derived) = derived {
@@ -134,36 +135,33 @@ pub fn encode(
 }
 
 fn encode_derived(derived: &DerivedFiles, bytes: &mut Vec<u8>) {
-    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX).to_be_bytes();
-    bytes.extend(count(derived.epochs.starts().len()));
+    bytes.put_u32(u32::try_from(derived.epochs.starts().len()).unwrap_or(u32::MAX));
     for start in derived.epochs.starts() {
-        bytes.extend(start.epoch.to_be_bytes());
-        bytes.extend(start.start_offset.to_be_bytes());
+        bytes.put_i32(start.epoch);
+        bytes.put_i64(start.start_offset);
     }
-    bytes.extend(count(derived.aborted.len()));
+    bytes.put_u32(u32::try_from(derived.aborted.len()).unwrap_or(u32::MAX));
     for file in &derived.aborted {
-        bytes.extend(file.base_offset.to_be_bytes());
-        bytes.extend(file.segment_bytes.to_be_bytes());
-        bytes.extend(file.digest.bytes.to_be_bytes());
-        bytes.extend(file.digest.crc.map_or(NO_CRC, i64::from).to_be_bytes());
+        bytes.put_i64(file.base_offset);
+        bytes.put_u64(file.segment_bytes);
+        bytes.put_u64(file.digest.bytes);
+        bytes.put_i64(file.digest.crc.map_or(NO_CRC, i64::from));
     }
 }
 
-fn decode_derived(fields: &mut Fields<'_>) -> Result<DerivedFiles, SnapshotError> {
+fn decode_derived(mut fields: &[u8]) -> Result<DerivedFiles, SnapshotError> {
     let mut derived = DerivedFiles::default();
-    for _ in 0..u32::from_be_bytes(fields.take()?) {
-        let epoch = i32::from_be_bytes(fields.take()?);
-        derived
-            .epochs
-            .assign(epoch, i64::from_be_bytes(fields.take()?));
+    for _ in 0..fields.try_get_u32()? {
+        let epoch = fields.try_get_i32()?;
+        derived.epochs.assign(epoch, fields.try_get_i64()?);
     }
-    for _ in 0..u32::from_be_bytes(fields.take()?) {
+    for _ in 0..fields.try_get_u32()? {
         derived.aborted.push(AbortedFile {
-            base_offset: i64::from_be_bytes(fields.take()?),
-            segment_bytes: u64::from_be_bytes(fields.take()?),
+            base_offset: fields.try_get_i64()?,
+            segment_bytes: fields.try_get_u64()?,
             digest: Digest {
-                bytes: u64::from_be_bytes(fields.take()?),
-                crc: i64::from_be_bytes(fields.take()?).try_into().ok(),
+                bytes: fields.try_get_u64()?,
+                crc: fields.try_get_i64()?.try_into().ok(),
             },
         });
     }
@@ -183,44 +181,43 @@ pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError>
 /// # Errors
 /// As [`decode`].
 pub fn decode_all(
-    bytes: &[u8],
+    mut fields: &[u8],
 ) -> Result<(RecoveryPoint, Producers, Option<DerivedFiles>), SnapshotError> {
-    let mut fields = Fields { rest: bytes };
-    let magic = u32::from_be_bytes(fields.take()?);
-    let crc = u32::from_be_bytes(fields.take()?);
-    if magic != MAGIC || crc != crc32c::crc32c(fields.rest) {
+    let magic = fields.try_get_u32()?;
+    let crc = fields.try_get_u32()?;
+    if magic != MAGIC || crc != crc32c::crc32c(fields) {
         return Err(SnapshotError::Corrupt);
     }
-    let version = u32::from_be_bytes(fields.take()?);
+    let version = fields.try_get_u32()?;
     if version != VERSION {
         return Err(SnapshotError::UnknownVersion { version });
     }
-    let producers_count = u32::from_be_bytes(fields.take()?);
+    let producers_count = fields.try_get_u32()?;
     let point = RecoveryPoint {
-        end_offset: i64::from_be_bytes(fields.take()?),
-        segment_base: i64::from_be_bytes(fields.take()?),
-        position: u64::from_be_bytes(fields.take()?),
+        end_offset: fields.try_get_i64()?,
+        segment_base: fields.try_get_i64()?,
+        position: fields.try_get_u64()?,
     };
-    let _reserved: [u8; 8] = fields.take()?;
+    let _reserved = fields.try_get_u64()?;
     let mut producers = Producers::default();
     for _ in 0..producers_count {
-        let producer_id = i64::from_be_bytes(fields.take()?);
-        let epoch = i16::from_be_bytes(fields.take()?);
-        let mut producer = Producer::new(epoch, i64::from_be_bytes(fields.take()?));
-        producer.coordinator_epoch = i32::from_be_bytes(fields.take()?);
-        let txn_first_offset = i64::from_be_bytes(fields.take()?);
+        let producer_id = fields.try_get_i64()?;
+        let epoch = fields.try_get_i16()?;
+        let mut producer = Producer::new(epoch, fields.try_get_i64()?);
+        producer.coordinator_epoch = fields.try_get_i32()?;
+        let txn_first_offset = fields.try_get_i64()?;
         producer.txn_first_offset = (txn_first_offset != NO_OFFSET).then_some(txn_first_offset);
-        let [marks_count] = fields.take()?;
+        let marks_count = fields.try_get_u8()?;
         if usize::from(marks_count) > BATCHES_PER_PRODUCER {
             return Err(SnapshotError::Corrupt);
         }
         for _ in 0..marks_count {
             producer.push(BatchMark {
-                first_sequence: i32::from_be_bytes(fields.take()?),
-                last_sequence: i32::from_be_bytes(fields.take()?),
-                base_offset: i64::from_be_bytes(fields.take()?),
-                last_offset: i64::from_be_bytes(fields.take()?),
-                timestamp: i64::from_be_bytes(fields.take()?),
+                first_sequence: fields.try_get_i32()?,
+                last_sequence: fields.try_get_i32()?,
+                base_offset: fields.try_get_i64()?,
+                last_offset: fields.try_get_i64()?,
+                timestamp: fields.try_get_i64()?,
             });
         }
         producers.restore(producer_id, producer);
@@ -228,23 +225,8 @@ pub fn decode_all(
     if point.end_offset < point.segment_base || point.segment_base < 0 {
         return Err(SnapshotError::Corrupt);
     }
-    let derived = (!fields.rest.is_empty()).then(|| decode_derived(&mut fields));
+    let derived = (!fields.is_empty()).then(|| decode_derived(fields));
     Ok((point, producers, derived.transpose()?))
-}
-
-struct Fields<'a> {
-    rest: &'a [u8],
-}
-
-impl Fields<'_> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], SnapshotError> {
-        let (field, rest) = self
-            .rest
-            .split_first_chunk()
-            .ok_or(SnapshotError::Corrupt)?;
-        self.rest = rest;
-        Ok(*field)
-    }
 }
 
 #[cfg(test)]
