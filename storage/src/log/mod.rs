@@ -127,8 +127,8 @@ pub struct Log {
     truncations: Cell<u64>,
     /// The segment files of the log's former shards, which responses in flight may still read.
     inherited_files: RefCell<Vec<std::sync::Weak<SharedFile>>>,
-    /// A cache of the segments' timestamps, and the value of `swaps` that it is valid for.
-    latest_timestamps: RefCell<(u64, LatestTimestamps)>,
+    /// A cache of the segments' timestamps.
+    latest_timestamps: RefCell<LatestTimestamps>,
     capture: RefCell<Capture>,
     /// A task is waiting for the log to become idle, to complete the last batch in its file.
     completing: Cell<bool>,

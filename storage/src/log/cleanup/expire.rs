@@ -203,8 +203,7 @@ impl Log {
         offset: i64,
         end_offset: i64,
     ) -> Option<BatchHeader> {
-        let slice = self.read(offset, 1, end_offset, true).await.ok()?;
-        let batch = slice.to_vec(&self.store.ring, &self.store.pool).await;
+        let batch = self.read_bytes(offset, 1, end_offset).await;
         BatchHeader::parse(&batch.ok()?).ok()
     }
 

@@ -10,21 +10,21 @@ pub(crate) struct LatestTimestamps {
     /// The segments recorded so far cover the offsets `begin..end`.
     begin: i64,
     end: i64,
+    /// How many times the log had replaced segments when these were recorded.
+    swaps: u64,
 }
 
 impl LatestTimestamps {
-    /// Creates an empty instance for a log whose first segment has the base offset `begin`.
-    pub(crate) fn new(begin: i64) -> Self {
-        Self {
-            rises: Vec::new(),
-            begin,
-            end: begin,
+    /// Forgets all segments if the log's first base offset or its count of swaps has changed.
+    pub(crate) fn reset_if_changed(&mut self, begin: i64, swaps: u64) {
+        if self.begin != begin || self.swaps != swaps {
+            *self = Self {
+                rises: Vec::new(),
+                begin,
+                end: begin,
+                swaps,
+            };
         }
-    }
-
-    /// The base offset of the first recorded segment.
-    pub(crate) fn begin(&self) -> i64 {
-        self.begin
     }
 
     /// The base offset of the next segment to record.
@@ -67,7 +67,8 @@ mod tests {
             begin in 0..9_i64,
             timestamp in -1..42_i64,
         ) {
-            let mut latest = LatestTimestamps::new(begin);
+            let mut latest = LatestTimestamps::default();
+            latest.reset_if_changed(begin, 0);
             for max in &segments {
                 latest.note(latest.end() + 10, *max);
             }

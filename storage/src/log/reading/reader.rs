@@ -153,6 +153,17 @@ impl Log {
         }
     }
 
+    /// Like [`Self::read`] for at least one batch, but returns a copy of the batches.
+    pub(in crate::log) async fn read_bytes(
+        &self,
+        offset: i64,
+        bytes_max: usize,
+        upto: i64,
+    ) -> Result<Vec<u8>, ReadError> {
+        let slice = self.read(offset, bytes_max, upto, true).await?;
+        Ok(slice.to_vec(&self.store.ring, &self.store.pool).await?)
+    }
+
     /// Serves a read whose data is not all in memory.
     pub(in crate::log) async fn read_files(
         &self,

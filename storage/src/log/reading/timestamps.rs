@@ -4,14 +4,11 @@
 use std::time::Duration;
 
 use protocol::records::{
-    BatchError, RecordTimestamp, SMALL_PAYLOAD_BYTES_MAX, is_decompressing_large_payload,
-};
-use protocol::records::{
-    BatchHeader, BatchIter, check_crc, first_at_or_after, max_timestamp_record,
+    BatchError, BatchHeader, BatchIter, RecordTimestamp, SMALL_PAYLOAD_BYTES_MAX, check_crc,
+    first_at_or_after, is_decompressing_large_payload, max_timestamp_record,
 };
 
 use crate::log::indexes::index::IndexKey;
-use crate::log::reading::latest_timestamps::LatestTimestamps;
 use crate::log::segment::{Segment, Stage};
 use crate::log::{Log, ReadError};
 
@@ -79,7 +76,7 @@ impl Log {
     async fn search(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
         self.load_sealed_timestamps(timestamp).await?;
         let mut next = {
-            let (_, latest) = &*self.latest_timestamps.borrow();
+            let latest = self.latest_timestamps.borrow();
             Some(latest.first_with(timestamp).unwrap_or_else(|| latest.end()))
         };
         while let Some(base) = next {
@@ -110,15 +107,8 @@ impl Log {
 
     async fn largest_timestamp(&self) -> Result<Option<i64>, ReadError> {
         self.load_sealed_timestamps(i64::MAX).await?;
-        let start = self.start_offset();
-        let (first, second) = {
-            let state = self.state.borrow();
-            let at = state.segment_of(start);
-            let base_of = |at: usize| state.segments.get(at).map(|segment| segment.base_offset);
-            (base_of(at), base_of(at + 1))
-        };
-        let Some(first) = first else { return Ok(None) };
-        let of_later = match second {
+        let first = self.segment_base(self.start_offset());
+        let of_later = match self.segment_after(first) {
             Some(second) => self.largest_timestamp_from(second).await?,
             None => None,
         };
@@ -134,7 +124,7 @@ impl Log {
         let mut max = None;
         let mut next = Some(base);
         {
-            let (_, latest) = &*self.latest_timestamps.borrow();
+            let latest = self.latest_timestamps.borrow();
             let holder = latest.max().and_then(|max| latest.first_with(max));
             if holder >= Some(base) {
                 max = latest.max();
@@ -180,16 +170,13 @@ impl Log {
     /// `timestamp`.
     async fn load_sealed_timestamps(&self, timestamp: i64) -> Result<(), ReadError> {
         while let Some(unread) = self.note_read_timestamps() {
-            let is_found = {
-                let (_, latest) = &*self.latest_timestamps.borrow();
-                latest.first_with(timestamp).is_some()
-            };
-            if is_found {
+            let known = self.latest_timestamps.borrow().first_with(timestamp);
+            if known.is_some() {
                 break;
             }
             let max = self.segment_max_timestamp(unread).await?;
             let state = self.state.borrow();
-            let (_, latest) = &mut *self.latest_timestamps.borrow_mut();
+            let mut latest = self.latest_timestamps.borrow_mut();
             // A truncation may have made it the active segment meanwhile.
             if latest.end() == unread && state.by_base(unread).is_some_and(Segment::is_sealed) {
                 latest.note(state.end_of(state.segment_of(unread)), max);
@@ -202,11 +189,8 @@ impl Log {
     /// be read.
     fn note_read_timestamps(&self) -> Option<i64> {
         let state = self.state.borrow();
-        let (swaps, latest) = &mut *self.latest_timestamps.borrow_mut();
-        let begin = state.segments.front()?.base_offset;
-        if (*swaps, latest.begin()) != (self.swaps.get(), begin) {
-            (*swaps, *latest) = (self.swaps.get(), LatestTimestamps::new(begin));
-        }
+        let mut latest = self.latest_timestamps.borrow_mut();
+        latest.reset_if_changed(state.segments.front()?.base_offset, self.swaps.get());
         let first = state.segment_of(latest.end());
         for (at, segment) in state.segments.iter().enumerate().skip(first) {
             match &segment.stage {
@@ -233,21 +217,16 @@ impl Log {
         &self,
         base: i64,
     ) -> Result<Option<i64>, ReadError> {
-        let known = {
-            let state = self.state.borrow();
-            match state
-                .by_base(base)
-                .map(|segment| (&segment.stage, &segment.index))
-            {
-                Some((Stage::Sealed { max_timestamp, .. }, _)) => *max_timestamp,
-                Some((Stage::Open(_) | Stage::Closing { .. }, index)) => {
-                    return Ok(index.max_timestamp());
-                }
-                None => return Ok(None),
-            }
-        };
-        if known.is_some() {
-            return Ok(known);
+        match self.state.borrow().by_base(base) {
+            None => return Ok(None),
+            Some(segment) => match segment.stage {
+                Stage::Open(_) | Stage::Closing { .. } => return Ok(segment.index.max_timestamp()),
+                Stage::Sealed {
+                    max_timestamp: Some(max),
+                    ..
+                } => return Ok(Some(max)),
+                Stage::Sealed { .. } => {}
+            },
         }
         self.read_consistently(base, async |segment| self.open_index(segment).await)
             .await?;
@@ -296,14 +275,9 @@ impl Log {
         mut offset: i64,
         mut visit: impl AsyncFnMut(&BatchHeader, &[u8]) -> Result<Option<T>, BatchError>,
     ) -> Result<Option<T>, ReadError> {
-        let end = {
-            let state = self.state.borrow();
-            let segment_end = state.end_of(state.segment_of(base));
-            segment_end.min(self.high_watermark.get())
-        };
+        let end = self.end_of_segment(base).min(self.high_watermark.get());
         while offset < end {
-            let slice = self.read(offset, READ_BYTES, end, true).await?;
-            let bytes = slice.to_vec(&self.store.ring, &self.store.pool).await?;
+            let bytes = self.read_bytes(offset, READ_BYTES, end).await?;
             let before = offset;
             for (position, header, batch) in BatchIter::new(&bytes) {
                 let unreadable = |_| match check_crc(batch, &header) {

@@ -89,14 +89,7 @@ impl Log {
     pub async fn is_corrupt_at(&self, offset: i64) -> bool {
         self.forget_verified();
         let truncations = self.truncations.get();
-        let read = async {
-            let slice = self.read(offset, VERIFIED_BYTES, self.end_offset(), true);
-            let bytes = slice
-                .await?
-                .to_vec(&self.store.ring, &self.store.pool)
-                .await?;
-            Ok::<_, ReadError>(bytes)
-        };
+        let read = self.read_bytes(offset, VERIFIED_BYTES, self.end_offset());
         let is_corrupt = match read.await {
             Ok(bytes) => {
                 let valid = BatchIter::new(&bytes)
