@@ -1,6 +1,7 @@
 //! Gives hints to the page cache, and asks what it holds. Shell. A failure costs only time.
 #![expect(unsafe_code, reason = "these calls have no safe wrapper")]
 
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::ptr;
@@ -9,6 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use runtime::extent::system_page_bytes;
 use runtime::ring::File;
+use rustix::fs::{Advice, fadvise};
 
 use crate::units::to_usize;
 
@@ -114,24 +116,16 @@ pub(in crate::log) fn changed_at(file: &File) -> Option<(i64, i64)> {
 /// journal write would queue behind all of it. In an active segment it would also cache the zeros
 /// beyond the end, which every direct write would have to invalidate.
 pub(in crate::log) fn disable_readahead(file: &File) {
-    advise(file, 0, 0, libc::POSIX_FADV_RANDOM);
+    advise(file, 0, 0, Advice::Random);
 }
 
 /// Begins to read a range into the page cache, and does not wait for it.
 pub(in crate::log) fn will_need(file: &File, range: &Range<u64>) {
-    advise(
-        file,
-        range.start,
-        range.end - range.start,
-        libc::POSIX_FADV_WILLNEED,
-    );
+    advise(file, range.start, range.end - range.start, Advice::WillNeed);
 }
 
-fn advise(file: &File, position: u64, bytes: u64, advice: i32) {
-    if let (Some(fd), Ok(position), Ok(bytes)) =
-        (file.descriptor(), position.try_into(), bytes.try_into())
-    {
-        // SAFETY: no pointers.
-        unsafe { libc::posix_fadvise(fd.as_raw_fd(), position, bytes, advice) };
+fn advise(file: &File, position: u64, bytes: u64, advice: Advice) {
+    if let Some(fd) = file.descriptor() {
+        let _only_a_hint = fadvise(fd, position, NonZeroU64::new(bytes), advice);
     }
 }

@@ -131,20 +131,13 @@ impl Log {
         let file = self.file_of(segment, FileKind::Records);
         let Range { start, end } = positions;
         let tail_start = segment.tail_start().clamp(start, end);
+        let part = |positions, memory| LogPart::Segment(SegmentRange::new(file, positions, memory));
         let mut parts = SmallVec::new();
         if start < tail_start {
-            parts.push(LogPart::Segment(SegmentRange::new(
-                file,
-                start..tail_start,
-                None,
-            )));
+            parts.push(part(start..tail_start, None));
         }
         for (positions, memory) in segment.tail.weak_slices(tail_start..end) {
-            parts.push(LogPart::Segment(SegmentRange::new(
-                file,
-                positions,
-                Some(memory),
-            )));
+            parts.push(part(positions, Some(memory)));
         }
         LogSlice {
             parts,

@@ -430,10 +430,8 @@ impl SharedCheck {
         let taken = check.take(position, piece);
         taken.map_err(|corrupt| io::Error::new(io::ErrorKind::InvalidData, corrupt))?;
         if let Some(file) = from {
-            let (piece, valid) = (
-                position..position + piece.len() as u64,
-                start..check.valid_end(),
-            );
+            let piece = position..position + piece.len() as u64;
+            let valid = start..check.valid_end();
             file.state()
                 .verified
                 .note(piece, valid, &mut check.generation);

@@ -201,23 +201,6 @@ impl SegmentRange {
         }
     }
 
-    /// Reads the whole range, piece by piece.
-    async fn read_all(
-        &self,
-        ring: &Ring,
-        pool: &ExtentPool,
-        mut take: impl FnMut(&[u8]),
-    ) -> io::Result<()> {
-        let mut done = 0;
-        while done < self.bytes() {
-            let rest = self.slice(done..self.bytes());
-            let piece = rest.read(ring, pool, PIECE_BYTES).await?;
-            take(&piece.bytes);
-            done += piece.bytes.len();
-        }
-        Ok(())
-    }
-
     fn check_not_truncated(&self) -> io::Result<()> {
         if self.file.written().end <= self.positions.start {
             return Err(io::Error::other(Superseded));
@@ -343,6 +326,7 @@ impl LogSlice {
         Ok(all)
     }
 
+    /// Reads all parts, piece by piece.
     pub(in crate::log) async fn read_all(
         &self,
         ring: &Ring,
@@ -351,7 +335,15 @@ impl LogSlice {
     ) -> io::Result<()> {
         for part in &self.parts {
             match part {
-                LogPart::Segment(range) => range.read_all(ring, pool, &mut take).await?,
+                LogPart::Segment(range) => {
+                    let mut done = 0;
+                    while done < range.bytes() {
+                        let rest = range.slice(done..range.bytes());
+                        let piece = rest.read(ring, pool, PIECE_BYTES).await?;
+                        take(&piece.bytes);
+                        done += piece.bytes.len();
+                    }
+                }
                 LogPart::Remote(bytes) => take(bytes),
             }
         }
