@@ -56,15 +56,7 @@ impl Log {
             .scans
             .turn(positions.end.saturating_sub(positions.start))
             .await;
-        let path = directory::segment_path(dir, base);
-        let mut scan = SegmentScan::open(
-            &store.ring,
-            &store.pool,
-            &path,
-            self.order_of(base),
-            positions.end,
-        )
-        .await?;
+        let mut scan = self.open_scan(base, positions.end).await?;
         scan.resume_at(begin.position.into(), base + i64::from(begin.offset_delta));
         while scan.next_offset() < end_offset {
             if scan.next().await?.is_none() {
@@ -74,8 +66,15 @@ impl Log {
         Ok(())
     }
 
-    /// The offsets that the batches of a segment may have.
-    pub(in crate::log) fn order_of(&self, base: i64) -> OffsetOrder {
-        OffsetOrder::of_segment(base..self.end_of_segment(base), self.offsets().gaps_below)
+    /// Begins a scan of the first `bytes` of a segment.
+    pub(in crate::log) async fn open_scan(
+        &self,
+        base: i64,
+        bytes: u64,
+    ) -> Result<SegmentScan, ScanError> {
+        let path = directory::segment_path(&self.dir.path, base);
+        let offsets = base..self.end_of_segment(base);
+        let order = OffsetOrder::of_segment(offsets, self.offsets().gaps_below);
+        SegmentScan::open(&self.store.ring, &self.store.pool, &path, order, bytes).await
     }
 }

@@ -11,7 +11,6 @@ use runtime::ring::FileOptions;
 use crate::log::indexes::aborted::{self, AbortedIndex, AbortedTransaction, Digest};
 use crate::log::indexes::bisection::{Bisection, PAGE_ENTRIES};
 use crate::log::indexes::index::{self, BatchLocation, Index, IndexEntry, IndexKey};
-use crate::log::reading::scan::SegmentScan;
 use crate::log::reading::segment_files::FileKind;
 use crate::log::reading::shared_file::{FileReader, SharedFile, Superseded};
 use crate::log::segment::{Segment, Stage};
@@ -162,9 +161,7 @@ impl Log {
             "{}: the index of segment {base} is damaged, so the segment is scanned; `millrace log repair` rewrites the index",
             self.id
         );
-        let path = directory::segment_path(&self.dir.path, base);
-        let (ring, pool) = (&self.store.ring, &self.store.pool);
-        let mut scan = SegmentScan::open(ring, pool, &path, self.order_of(base), bytes).await?;
+        let mut scan = self.open_scan(base, bytes).await?;
         let mut coarse = Index::default();
         while let Some((header, _)) = scan.next().await? {
             let location = BatchLocation::of(&header, base, coarse.end_position());

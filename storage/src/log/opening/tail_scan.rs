@@ -4,7 +4,7 @@
 //! Only bytes beyond the known durable end may be truncated. Invalid data below it was once
 //! acknowledged, so the partition fails to open with an error and is never shortened.
 
-use protocol::records::{BatchError, BatchHeader, check_crc};
+use protocol::records::{BATCH_HEADER_BYTES, BatchError, BatchHeader, check_crc};
 use thiserror::Error;
 
 use crate::journal::format::EntryHeader;
@@ -66,28 +66,16 @@ impl TailScan {
     /// Validates the batch at the current position. `window` holds the available bytes from there
     /// on, and `file_bytes` is the file's length.
     pub fn step(&mut self, window: &[u8], file_bytes: u64) -> Found {
-        match self.validate(window, file_bytes) {
-            Ok(Ok(header)) => {
-                self.position += header.size_bytes() as u64;
-                Found::Batch(header)
-            }
-            Ok(Err(needed)) => Found::NeedsBytes(needed),
-            Err(reason) => Found::End(reason),
-        }
+        self.validate(window, file_bytes).unwrap_or_else(Found::End)
     }
 
-    fn validate(
-        &mut self,
-        window: &[u8],
-        file_bytes: u64,
-    ) -> Result<Result<BatchHeader, usize>, EndReason> {
-        use protocol::records::BATCH_HEADER_BYTES;
+    fn validate(&mut self, window: &[u8], file_bytes: u64) -> Result<Found, EndReason> {
         let left = file_bytes.saturating_sub(self.position);
         if left < BATCH_HEADER_BYTES as u64 {
             return Err(EndReason::EndOfFile);
         }
         let Some(front) = window.get(..BATCH_HEADER_BYTES) else {
-            return Ok(Err(BATCH_HEADER_BYTES));
+            return Ok(Found::NeedsBytes(BATCH_HEADER_BYTES));
         };
         let behind = front.strip_prefix(&CLOSING_HEADER).unwrap_or(front);
         if behind.iter().all(|byte| *byte == 0) {
@@ -113,11 +101,12 @@ impl TailScan {
             });
         }
         let Some(batch) = window.get(..bytes) else {
-            return Ok(Err(bytes));
+            return Ok(Found::NeedsBytes(bytes));
         };
         check_crc(batch, &header)?;
         self.order = order;
-        Ok(Ok(header))
+        self.position += bytes as u64;
+        Ok(Found::Batch(header))
     }
 
     /// Where the valid batches end.

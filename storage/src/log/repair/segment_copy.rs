@@ -69,25 +69,19 @@ impl SegmentCopy {
         if base < log.compacted_below() {
             return Err(CopyError::NotReplaceable("it has been compacted"));
         }
-        let swaps = log.swaps.get();
-        let (end_offset, file_bytes) = {
-            let state = log.state.borrow();
-            let segment = state.by_base(base).filter(|segment| segment.is_sealed());
-            let file_bytes = segment.ok_or(CopyError::Superseded)?.appended;
-            (state.end_of(state.segment_of(base)), file_bytes)
-        };
+        let job = log.scrub_job(base).ok_or(CopyError::Superseded)?;
         // The file may have been truncated, so the last entry of its index counts.
         let index = read_last_entries(&log.store, &log.dir.path, base, u64::MAX).await;
         let last = index
             .ok()
             .and_then(|(index, _)| index.entries().last().copied());
-        let end = last.filter(|last| base + i64::from(last.offset_delta) == end_offset);
+        let end = last.filter(|last| base + i64::from(last.offset_delta) == job.end_offset);
         Ok(Self {
             log: Rc::clone(log),
             base,
-            end_offset,
-            bytes: end.map_or(file_bytes, |end| end.position.into()),
-            swaps,
+            end_offset: job.end_offset,
+            bytes: end.map_or(job.bytes, |end| end.position.into()),
+            swaps: job.swaps,
             file: None,
             next_offset: base,
             written: 0,
@@ -209,19 +203,15 @@ impl SegmentCopy {
 
     fn replace_in_memory(&self) {
         let log = &self.log;
-        let old = log
-            .state
-            .borrow_mut()
-            .by_base_mut(self.base)
-            .map(|segment| {
-                segment.retire_sealed();
-                let mut new = Segment::sealed(self.base, self.bytes);
-                new.aborted = std::mem::take(&mut segment.aborted);
-                new.aborted_saved = segment.aborted_saved;
-                std::mem::replace(segment, new)
-            });
-        log.store
-            .memory_freed(old.map_or(0, |old| old.tail.memory_bytes()));
+        let mut freed = 0;
+        if let Some(segment) = log.state.borrow_mut().by_base_mut(self.base) {
+            segment.retire_sealed();
+            let old = std::mem::replace(segment, Segment::sealed(self.base, self.bytes));
+            freed = old.tail.memory_bytes();
+            segment.aborted = old.aborted;
+            segment.aborted_saved = old.aborted_saved;
+        }
+        log.store.memory_freed(freed);
         log.swaps.update(|count| count + 1);
     }
 
