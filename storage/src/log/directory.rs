@@ -175,21 +175,19 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 pub(crate) fn offset_in(name: &str, extension: &str) -> Option<i64> {
     let digits = name.strip_suffix(extension)?.strip_suffix('.')?;
     let all_digits = digits.len() == 20 && digits.bytes().all(|byte| byte.is_ascii_digit());
-    if all_digits {
-        digits.parse().ok()
-    } else {
-        None
-    }
+    digits.parse().ok().filter(|_| all_digits)
 }
 
-const METADATA_CHECKSUM: &str = "crc32c: ";
+/// The text of a small file: its lines, and one with their checksum.
+pub(crate) fn with_checksum(fields: &str) -> String {
+    let crc = crc32c::crc32c(fields.as_bytes());
+    format!("{fields}crc32c: {crc:08x}\n")
+}
 
 /// Encodes Kafka's `partition.metadata`, followed by a checksum. A directory of another topic gets
 /// renamed, so a corrupt id must not be mistaken for another topic's.
 pub(crate) fn metadata_text(topic_id: Uuid) -> String {
-    let fields = format!("version: 0\ntopic_id: {topic_id}\n");
-    let crc = crc32c::crc32c(fields.as_bytes());
-    format!("{fields}{METADATA_CHECKSUM}{crc:08x}\n")
+    with_checksum(&format!("version: 0\ntopic_id: {topic_id}\n"))
 }
 
 /// The topic id in a `partition.metadata`; Kafka's own has no checksum.

@@ -90,6 +90,14 @@ pub(crate) fn repair_in_progress(ring: &Ring, dir: &Path) -> io::Result<Option<O
     }))
 }
 
+/// The size of a file, or `None` if it does not exist.
+pub(crate) fn size_of_file(ring: &Ring, path: &Path) -> io::Result<Option<u64>> {
+    match ring.file_info(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        file => Ok(Some(file?.bytes)),
+    }
+}
+
 /// Removes the files that were renamed for deletion.
 pub(crate) async fn remove_deleted(ring: &Ring, dir: &Path) -> io::Result<()> {
     for entry in ring.list_dir(dir)? {

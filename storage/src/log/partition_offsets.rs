@@ -6,6 +6,8 @@
 
 use thiserror::Error;
 
+use crate::log::directory::with_checksum;
+
 /// The content of `partition.offsets`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PartitionOffsets {
@@ -28,8 +30,6 @@ pub enum OffsetsFileError {
     #[error("partition offsets are damaged")]
     Corrupt,
 }
-
-const CHECKSUM: &str = "crc32c: ";
 
 impl PartitionOffsets {
     /// The log start offset that clients see, including the remote tier.
@@ -56,8 +56,7 @@ impl PartitionOffsets {
             "version: {version}\nlog_start_offset: {}\nfirst_dirty_offset: {}\ngaps_below_offset: {}\n{tier}",
             self.log_start, self.first_dirty, self.gaps_below
         );
-        let crc = crc32c::crc32c(fields.as_bytes());
-        format!("{fields}{CHECKSUM}{crc:08x}\n")
+        with_checksum(&fields)
     }
 
     /// Reads what [`Self::to_text`] wrote.

@@ -16,7 +16,7 @@ use crate::log::cleanup::retention::Retention;
 use crate::log::cleanup::retention::{OldSegment, RetentionCheck, RetentionDecision};
 use crate::log::cleanup::start_offset::StartOffsetError;
 use crate::log::partition_dir::retire;
-use crate::log::segment::{Segment, Stage};
+use crate::log::segment::Segment;
 use crate::log::state::State;
 use crate::log::writing::writer;
 use crate::log::{Log, ReadError, directory};
@@ -294,8 +294,7 @@ async fn unlink_after(delay: Duration, store: Rc<Store>, files: Vec<PathBuf>) {
 fn take_deleted(state: &mut State) -> Vec<Segment> {
     let mut deleted = Vec::new();
     while state.segments.len() > 1 && state.end_of(0) <= state.start_offset {
-        let sealed = |segment: &mut Segment| matches!(segment.stage, Stage::Sealed { .. });
-        let Some(mut segment) = state.segments.pop_front_if(sealed) else {
+        let Some(mut segment) = state.segments.pop_front_if(|first| first.is_sealed()) else {
             break;
         };
         segment.retire_sealed();

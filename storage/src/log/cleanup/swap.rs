@@ -119,8 +119,7 @@ impl Log {
         }
         let first = state.segment_of(group.bases[0]);
         let segments = state.segments.iter().skip(first).take(group.bases.len());
-        let is_sealed = |segment: &Segment| matches!(segment.stage, Stage::Sealed { .. });
-        segments.clone().all(is_sealed)
+        segments.clone().all(Segment::is_sealed)
             && segments
                 .map(|segment| segment.base_offset)
                 .eq(group.bases.iter().copied())
@@ -151,12 +150,13 @@ async fn commit(ring: &Ring, dir: &Path, base: i64) -> io::Result<()> {
 /// files.
 pub(crate) async fn complete(ring: &Ring, dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut retired = Vec::new();
-    for (name, base) in ring.retry_on_shortage(async || swaps_in(ring, dir)).await? {
-        let bytes = ring.file_info(&name)?.bytes;
+    for base in bases_with(ring, dir, &["log.swap"]).await? {
         let [segment, index, aborted] = directory::segment_files(dir, base);
+        let name = directory::swap(&segment);
+        let bytes = ring.file_info(&name)?.bytes;
         let read_end = async || end_of_swap(ring, &index, base, bytes);
         let end_offset = ring.retry_on_shortage(read_end).await?;
-        for old in ring.retry_on_shortage(async || bases_in(ring, dir)).await? {
+        for old in bases_with(ring, dir, &["log", "index", "txnindex"]).await? {
             if base < old && old < end_offset {
                 retired.extend(retire(ring, directory::segment_files(dir, old)).await?);
             }
@@ -176,27 +176,12 @@ pub(crate) async fn complete(ring: &Ring, dir: &Path) -> io::Result<Vec<PathBuf>
     Ok(retired)
 }
 
-/// The segments that wait for step 4.
-fn swaps_in(ring: &Ring, dir: &Path) -> io::Result<Vec<(PathBuf, i64)>> {
-    let mut swaps = Vec::new();
-    for entry in ring.list_dir(dir)? {
-        let segment = entry.name().strip_suffix(".swap");
-        if let Some(base) = segment.and_then(|name| directory::offset_in(name, "log")) {
-            swaps.push((dir.join(&entry.name), base));
-        }
-    }
-    Ok(swaps)
-}
-
 /// Reads from its index the end offset of the segments that a compacted segment replaces.
 fn end_of_swap(ring: &Ring, index: &Path, base: i64, bytes: u64) -> io::Result<i64> {
     for path in [directory::swap(index), index.to_owned()] {
-        let stored = match ring.read_file(&path) {
-            Ok(stored) => stored,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            Err(error) => return Err(error),
-        };
-        if let Some(end_offset) = Index::sealed_end(&stored, base, bytes) {
+        if let Some(stored) = ring.read_file_if_there(&path)?
+            && let Some(end_offset) = Index::sealed_end(&stored, base, bytes)
+        {
             return Ok(end_offset);
         }
     }
@@ -204,17 +189,12 @@ fn end_of_swap(ring: &Ring, index: &Path, base: i64, bytes: u64) -> io::Result<i
     Err(io::Error::new(io::ErrorKind::InvalidData, reason))
 }
 
-/// The base offsets of all segments that have any file.
-fn bases_in(ring: &Ring, dir: &Path) -> io::Result<Vec<i64>> {
+/// The base offsets of the segments that have a file with any of these extensions.
+async fn bases_with(ring: &Ring, dir: &Path, extensions: &[&str]) -> io::Result<Vec<i64>> {
     let mut bases = Vec::new();
-    for entry in ring.list_dir(dir)? {
-        let name = entry.name();
-        let extensions = ["log", "index", "txnindex"];
-        bases.extend(
-            extensions
-                .iter()
-                .find_map(|one| directory::offset_in(name, one)),
-        );
+    for entry in ring.retry_on_shortage(async || ring.list_dir(dir)).await? {
+        let base_of = |extension: &&str| directory::offset_in(entry.name(), extension);
+        bases.extend(extensions.iter().find_map(base_of));
     }
     bases.sort_unstable();
     bases.dedup();

@@ -12,6 +12,7 @@ use runtime::ring::Ring;
 
 use crate::log::Log;
 use crate::log::directory::CORRUPT_FILE;
+use crate::log::partition_dir::size_of_file;
 use crate::log::writing::disk::write_file;
 
 /// The marker's name in a partition's directory.
@@ -22,11 +23,7 @@ pub const FILE: &str = "incomplete-replica";
 /// # Errors
 /// The directory cannot be read.
 pub fn is_marked(ring: &Ring, partition_dir: &Path) -> io::Result<bool> {
-    match ring.file_info(&partition_dir.join(FILE)) {
-        Ok(_) => Ok(true),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
-    }
+    Ok(size_of_file(ring, &partition_dir.join(FILE))?.is_some())
 }
 
 /// Durably removes the marker, if there is one, together with the marker of the corruption that the

@@ -15,7 +15,7 @@ use crate::log::indexes::aborted::{AbortedIndex, Digest, OpenTransactions};
 use crate::log::indexes::derived::{AbortedFile, DerivedFiles};
 use crate::log::indexes::index::{BatchLocation, Index};
 use crate::log::indexes::leader_epochs::LeaderEpochs;
-use crate::log::partition_dir::{Snapshots, read_epochs};
+use crate::log::partition_dir::{Snapshots, read_epochs, size_of_file};
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::reading::batch_rules::OffsetOrder;
@@ -93,9 +93,10 @@ impl Rebuild<'_> {
     ) -> io::Result<Covered> {
         let base_offset = offsets.start;
         let [segment, index, aborted] = directory::segment_files(self.dir, base_offset);
-        let segment_bytes = self.store.ring.file_info(&segment)?.bytes;
-        let is_index_lost = self.size_of(&index)?.is_none_or(|bytes| bytes == 0);
-        let file_bytes = self.size_of(&aborted)?;
+        let ring = &self.store.ring;
+        let segment_bytes = ring.file_info(&segment)?.bytes;
+        let is_index_lost = size_of_file(ring, &index)?.is_none_or(|bytes| bytes == 0);
+        let file_bytes = size_of_file(ring, &aborted)?;
         let expected = recorded.and_then(|files| files.digest_of(base_offset, segment_bytes));
         // Compaction writes the file even if it is empty.
         let may_have_existed = base_offset < self.offsets.first_dirty
@@ -120,11 +121,8 @@ impl Rebuild<'_> {
     fn inspect_last(&self, recorded: Option<&DerivedFiles>, is_alone: bool) -> io::Result<Covered> {
         let (base_offset, segment_bytes) = (self.point.segment_base, self.point.position);
         let [_, index, aborted] = directory::segment_files(self.dir, base_offset);
-        let stored = self
-            .store
-            .ring
-            .read_file_if_there(&aborted)?
-            .unwrap_or_default();
+        let ring = &self.store.ring;
+        let stored = ring.read_file_if_there(&aborted)?.unwrap_or_default();
         let found = AbortedIndex::decode_before(&stored, self.point.end_offset).digest();
         let expected = recorded.and_then(|files| files.digest_of(base_offset, segment_bytes));
         let is_aborted_lost = match expected {
@@ -133,7 +131,7 @@ impl Rebuild<'_> {
                 recorded.is_none()
                     && is_alone
                     && stored.is_empty()
-                    && self.size_of(&index)?.is_none()
+                    && size_of_file(ring, &index)?.is_none()
             }
         };
         Ok(Covered {
@@ -173,11 +171,8 @@ impl Rebuild<'_> {
         let derived = DerivedFiles::new(&epochs.unwrap_or(found_epochs), files);
         let bytes = snapshot::encode(&self.point, &snapshots.producers, Some(&derived));
         snapshots.derived = Some(derived);
-        self.write(
-            &directory::snapshot_path(self.dir, self.point.end_offset),
-            &bytes,
-        )
-        .await
+        let path = directory::snapshot_path(self.dir, self.point.end_offset);
+        self.write(&path, &bytes).await
     }
 
     /// Returns whether it wrote the file.
@@ -252,13 +247,6 @@ impl Rebuild<'_> {
     async fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         write_file(&self.store.ring, &self.store.pool, path, bytes).await?;
         self.store.ring.sync_dir(self.dir).await
-    }
-
-    fn size_of(&self, path: &Path) -> io::Result<Option<u64>> {
-        match self.store.ring.file_info(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            file => Ok(Some(file?.bytes)),
-        }
     }
 }
 
