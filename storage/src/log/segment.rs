@@ -109,23 +109,19 @@ impl Segment {
 
     /// A segment whose file is complete.
     pub(crate) fn sealed(base_offset: i64, bytes: u64) -> Self {
-        let mut segment = Self::new(base_offset, 0);
-        segment.set_all_written(bytes);
-        segment.stage = Stage::Sealed {
-            index_loaded: false,
-            max_timestamp: None,
-        };
-        segment
-    }
-
-    /// Records that `bytes` are in the file and synced.
-    pub(crate) fn set_all_written(&mut self, bytes: u64) {
-        self.appended = bytes;
-        self.gathered = bytes;
-
-        self.issued = page_floor(bytes);
-        self.flushed = bytes;
-        self.loaded = bytes;
+        Self {
+            base_offset,
+            appended: bytes,
+            gathered: bytes,
+            issued: page_floor(bytes),
+            flushed: bytes,
+            loaded: bytes,
+            stage: Stage::Sealed {
+                index_loaded: false,
+                max_timestamp: None,
+            },
+            ..Self::default()
+        }
     }
 
     pub(crate) fn has_memory(&self) -> bool {

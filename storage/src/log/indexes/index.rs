@@ -285,9 +285,7 @@ impl Index {
         index.max_timestamp = Some(end.max_timestamp);
         Some(index)
     }
-}
 
-impl Index {
     /// The entry that these bytes of an index file end with, if it is valid.
     pub(in crate::log) fn last_entry(bytes: &[u8], base_offset: i64) -> Option<IndexEntry> {
         let at = bytes.len().checked_sub(ENTRY_BYTES)?;

@@ -73,21 +73,21 @@ impl LeaderEpochs {
     /// The epoch under which `offset` was written.
     #[must_use]
     pub fn epoch_of(&self, offset: i64) -> Option<i32> {
-        let above = self
-            .starts
-            .partition_point(|start| start.start_offset <= offset);
-        above.checked_sub(1).map(|at| self.starts[at].epoch)
+        let at = self.begun_by(offset).checked_sub(1)?;
+        Some(self.starts[at].epoch)
+    }
+
+    /// How many epochs begin at or before `offset`.
+    fn begun_by(&self, offset: i64) -> usize {
+        self.starts
+            .partition_point(|start| start.start_offset <= offset)
     }
 
     /// The epochs of these offsets alone.
     pub(crate) fn within(&self, offsets: Range<i64>) -> Self {
-        let after = |offset| {
-            self.starts
-                .partition_point(|start| start.start_offset <= offset)
-        };
-        let first = after(offsets.start).saturating_sub(1);
+        let first = self.begun_by(offsets.start).saturating_sub(1);
         let mut within = Self {
-            starts: self.starts[first..after(offsets.end).max(first)].to_vec(),
+            starts: self.starts[first..self.begun_by(offsets.end).max(first)].to_vec(),
         };
         within.truncate_from_start(offsets.start);
         within.truncate_from_end(offsets.end);
@@ -104,9 +104,7 @@ impl LeaderEpochs {
 
     /// Removes the epochs that end at or before `start_offset`, the new log start offset.
     pub fn truncate_from_start(&mut self, start_offset: i64) {
-        let above = self
-            .starts
-            .partition_point(|start| start.start_offset <= start_offset);
+        let above = self.begun_by(start_offset);
         self.starts.drain(..above.saturating_sub(1));
         if let Some(first) = self.starts.first_mut() {
             first.start_offset = first.start_offset.max(start_offset);

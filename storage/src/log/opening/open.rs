@@ -31,7 +31,7 @@ use crate::log::producer_state::transactions::{TransactionEnd, Unsettled};
 use crate::log::reading::window::{Window, open_direct};
 use crate::log::repair::rebuild::Rebuild;
 use crate::log::repair::segment_end;
-use crate::log::segment::Segment;
+use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
 use crate::log::writing::disk::write_file;
 use crate::log::writing::tail::Tail;
@@ -594,33 +594,31 @@ impl Loaded {
     async fn into_state(self, store: &Store, dir: &Path) -> io::Result<State> {
         let now_ms = runtime::clock::now_ms();
         let is_saved = self.point == Some(self.end_point());
-        let mut segments: Vec<Segment> = self
-            .sealed
-            .iter()
-            .map(|sealed| {
-                let mut segment = Segment::sealed(sealed.base_offset, sealed.segment_bytes);
-                segment.aborted = AbortedIndex::unread(sealed.digest);
-                segment
-            })
-            .collect();
+        let mut segments = Vec::with_capacity(self.sealed.len() + self.scanned.len());
+        for sealed in &self.sealed {
+            let mut segment = Segment::sealed(sealed.base_offset, sealed.segment_bytes);
+            segment.aborted = AbortedIndex::unread(sealed.digest);
+            segments.push(segment);
+        }
         let last = self.scanned.len() - 1;
         for (at, scanned) in self.scanned.into_iter().enumerate() {
-            if at < last {
-                let mut segment = Segment::sealed(scanned.base_offset, scanned.bytes);
-                segment.aborted_saved = scanned.aborted.entries_count();
-                segment.aborted = scanned.aborted;
-                segment.evict_indexes();
-                segments.push(segment);
-                continue;
+            let mut segment = Segment::sealed(scanned.base_offset, scanned.bytes);
+            segment.aborted_saved = scanned.aborted.entries_count();
+            if at == last {
+                segment.stage = Stage::Open(None);
+                segment.created_ms = now_ms;
+                segment.index_saved = scanned.index.entries_count();
+                // The index files are complete only if the segment was saved after they were read.
+                if !is_saved {
+                    segment.index_saved = scanned.stored_entries();
+                    segment.aborted_saved = scanned.aborted_file.len() / aborted::ENTRY_BYTES;
+                }
+                segment.index = scanned.index;
+                if scanned.bytes > 0 {
+                    read_ends(store, dir, &mut segment).await?;
+                }
             }
-            let mut segment = Segment::new(scanned.base_offset, now_ms);
-            segment.set_all_written(scanned.bytes);
-            (segment.index_saved, segment.aborted_saved) = scanned.saved_entries(is_saved);
-            segment.index = scanned.index;
             segment.aborted = scanned.aborted;
-            if scanned.bytes > 0 {
-                read_ends(store, dir, &mut segment).await?;
-            }
             segment.evict_indexes();
             segments.push(segment);
         }
@@ -658,18 +656,9 @@ impl Scanned {
             .encode_from(self.index.evicted_count(), self.base_offset)
     }
 
-    /// The number of entries in the index file and in the transaction index file. They are complete
-    /// if the segment was saved after they were read.
-    fn saved_entries(&self, is_saved: bool) -> (usize, usize) {
-        if is_saved {
-            (self.index.entries_count(), self.aborted.entries_count())
-        } else {
-            let aborted_bytes = self.aborted_file.len();
-            (
-                self.index.evicted_count() + self.index_file.len() / index::ENTRY_BYTES,
-                aborted_bytes / aborted::ENTRY_BYTES,
-            )
-        }
+    /// The number of entries that the index file had when it was read.
+    pub(super) fn stored_entries(&self) -> usize {
+        self.index.evicted_count() + self.index_file.len() / index::ENTRY_BYTES
     }
 
     fn empty(base_offset: i64) -> Self {

@@ -40,8 +40,7 @@ async fn unseal_index(ring: &Ring, dir: &Path, segment: &Scanned) -> io::Result<
     if Index::sealed_end(&segment.index_file, segment.base_offset, segment.file_bytes).is_none() {
         return Ok(());
     }
-    let entries = segment.index.evicted_count() + segment.index_file.len() / index::ENTRY_BYTES;
-    let kept_bytes = (entries - 1) * index::ENTRY_BYTES;
+    let kept_bytes = (segment.stored_entries() - 1) * index::ENTRY_BYTES;
     let path = directory::index_path(dir, segment.base_offset);
     make_durable(ring, &path, Some(kept_bytes as u64)).await
 }

@@ -225,17 +225,11 @@ impl Log {
             Err(error) if is_invalid(&error) => return Ok(()),
             read => read?,
         };
-        let (base, bytes) = (
-            segment.base,
-            self.with_segment(segment, |segment| segment.appended)?,
-        );
+        let base = segment.base;
+        let bytes = self.with_segment(segment, |segment| segment.appended)?;
+        let offsets = base..self.end_of_segment(base);
         let path = |base| directory::segment_path(&self.dir.path, base);
-        match segment_end::loss(
-            &index_end,
-            base..self.end_of_segment(base),
-            bytes,
-            self.offsets(),
-        ) {
+        match segment_end::loss(&index_end, offsets, bytes, self.offsets()) {
             None => return Ok(()),
             Some(Loss::Size(expected)) => {
                 tracing::error!(partition = %self.id, bytes, expected, "{} is damaged: its index has another size for it", path(base).display());

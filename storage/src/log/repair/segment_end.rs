@@ -25,10 +25,8 @@ pub(crate) fn loss(
     partition: PartitionOffsets,
 ) -> Option<Loss> {
     let last = Index::last_entry(index_end, offsets.start)?;
-    let (position, end) = (
-        u64::from(last.position),
-        offsets.start + i64::from(last.offset_delta),
-    );
+    let position = u64::from(last.position);
+    let end = offsets.start + i64::from(last.offset_delta);
     if position != bytes {
         return (position > bytes || end == offsets.end).then_some(Loss::Size(position));
     }
