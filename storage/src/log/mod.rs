@@ -61,7 +61,6 @@ pub use self::writing::disk::is_full;
 use self::directory_access::PartitionDir;
 use self::reading::latest_timestamps::LatestTimestamps;
 pub use self::reading::read_range::ReadRequest;
-use self::reading::reader;
 use self::reading::shared_file::SharedFile;
 use self::reading::watchers::Watchers;
 use self::replaceable::Replaceable;
@@ -235,23 +234,6 @@ impl Log {
 
     pub(crate) fn last_read_second(&self) -> Option<u64> {
         self.last_read_second.get()
-    }
-
-    /// Whether a read from `offset` needs disk I/O.
-    pub fn is_on_disk(&self, offset: i64) -> bool {
-        let state = self.state.borrow();
-        let is_there = (state.start_offset..state.end_offset).contains(&offset);
-        is_there && {
-            let segment = &state.segments[state.segment_of(offset)];
-            reader::entry_in_memory(segment, offset).is_none()
-        }
-    }
-
-    /// Describes, without I/O, what a read from `offset` to before `upto` would find on the disk. Returns `None` if
-    /// it needs no disk I/O.
-    pub fn on_disk(&self, offset: i64, upto: i64) -> Option<OnDisk> {
-        let needs_disk = offset < upto && self.is_on_disk(offset);
-        needs_disk.then(|| reader::on_disk(&self.state.borrow(), offset, upto))
     }
 
     /// The fetches that wait for this log to change.

@@ -239,10 +239,9 @@ impl Log {
     /// The offset at which the log can be truncated. A compacted segment is removed entirely: the
     /// journal is not replayed into it, so it cannot be appended to.
     fn truncation_offset(&self, end_offset: i64) -> i64 {
-        let state = self.state.borrow();
-        let segment = &state.segments[state.segment_of(end_offset)];
-        if segment.base_offset < state.gaps_below {
-            segment.base_offset
+        let base = self.segment_base(end_offset);
+        if base < self.offsets().gaps_below {
+            base
         } else {
             end_offset
         }

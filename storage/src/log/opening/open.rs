@@ -674,18 +674,15 @@ async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Resu
     let ring = &store.ring;
     let pool = &store.pool;
     let file = open_direct(ring, &directory::segment_path(dir, segment.base_offset)).await?;
-    let first = ring
-        .read_at(&file, pool.allocate(PAGE_BYTES), PAGE_BYTES, 0)
-        .await?;
+    let read_page = |position| ring.read_at(&file, pool.allocate(PAGE_BYTES), PAGE_BYTES, position);
+    let first = read_page(0).await?;
     segment.first_timestamp = BatchHeader::parse(first.as_slice())
         .ok()
         .map(|header| header.max_timestamp);
     let page = page_floor(segment.appended);
     if page < segment.appended {
         let used = to_usize(segment.appended - page);
-        let last = ring
-            .read_at(&file, pool.allocate(PAGE_BYTES), PAGE_BYTES, page)
-            .await?;
+        let last = read_page(page).await?;
         let bytes = last
             .as_slice()
             .get(..used)

@@ -42,28 +42,11 @@ enum Found {
 
 /// Returns the start of the tail and the index entry at which a search for `offset` begins, or
 /// `None` if that entry is not in the tail.
-pub(in crate::log) fn entry_in_memory(segment: &Segment, offset: i64) -> Option<(u64, IndexEntry)> {
+fn entry_in_memory(segment: &Segment, offset: i64) -> Option<(u64, IndexEntry)> {
     let start = segment.tail.start()?;
     let delta = (offset - segment.base_offset).unsigned_abs();
     let entry = segment.index.find(IndexKey::Offset(delta))?;
     (u64::from(entry.position) >= start).then_some((start, entry))
-}
-
-/// Implements [`Log::on_disk`].
-pub(in crate::log) fn on_disk(state: &State, offset: i64, upto: i64) -> OnDisk {
-    let at = state.segment_of(offset);
-    let (index, bounds) = (&state.segments[at].index, bounds_of(state, at));
-    let first = index.find(bounds.key_of(offset));
-    let start = first.map_or(0, |entry| entry.position.into());
-    let entries = index.entries();
-    let below = entries.partition_point(|entry| bounds.key_of(upto - 1).follows(entry));
-    let end = entries
-        .get(below)
-        .map_or(bounds.bytes, |entry| entry.position.into());
-    OnDisk {
-        bytes: to_usize(end.saturating_sub(start)),
-        has_more: bounds.end_offset < upto,
-    }
 }
 
 #[inline]
@@ -91,6 +74,35 @@ fn bounds_of(state: &State, at: usize) -> Bounds {
 }
 
 impl Log {
+    /// Whether a read from `offset` needs disk I/O.
+    pub fn is_on_disk(&self, offset: i64) -> bool {
+        let state = self.state.borrow();
+        (state.start_offset..state.end_offset).contains(&offset)
+            && entry_in_memory(&state.segments[state.segment_of(offset)], offset).is_none()
+    }
+
+    /// Describes, without I/O, what a read from `offset` to before `upto` would find on the disk. Returns `None` if
+    /// it needs no disk I/O.
+    pub fn on_disk(&self, offset: i64, upto: i64) -> Option<OnDisk> {
+        if offset >= upto || !self.is_on_disk(offset) {
+            return None;
+        }
+        let state = self.state.borrow();
+        let at = state.segment_of(offset);
+        let (index, bounds) = (&state.segments[at].index, bounds_of(&state, at));
+        let first = index.find(bounds.key_of(offset));
+        let start = first.map_or(0, |entry| entry.position.into());
+        let entries = index.entries();
+        let below = entries.partition_point(|entry| bounds.key_of(upto - 1).follows(entry));
+        let end = entries
+            .get(below)
+            .map_or(bounds.bytes, |entry| entry.position.into());
+        Some(OnDisk {
+            bytes: to_usize(end.saturating_sub(start)),
+            has_more: bounds.end_offset < upto,
+        })
+    }
+
     /// Serves a read from the tail, if all of the data is there.
     pub(in crate::log) fn read_memory(
         &self,
