@@ -17,7 +17,7 @@ use runtime::clock;
 use runtime::ring::{Ring, SimulatedSocket, Socket};
 use runtime::tasks::{self, Scheduler, Task};
 use storage::journal::JOURNAL_BYTES_MIN;
-use storage::recovery::{RecoveryReport, Topics, recover};
+use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover};
 use storage::store::{DirectoryLocks, Store, StoreOptions};
 
 use super::broker::Environment;
@@ -100,7 +100,8 @@ impl Assembly<'_> {
             name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
             is_deleted: &|id| image.topic_by_id(id).is_none(),
         };
-        let recovered = recover(self.ring, &self.env.pool, &dir.path, topics).await;
+        let options = RecoveryOptions::default();
+        let recovered = recover(&options, self.ring, &self.env.pool, &dir.path, topics).await;
         let recovered = recovered.inspect_err(|error| dir.take_offline(error));
         recovered.unwrap_or_default()
     }

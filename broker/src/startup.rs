@@ -37,7 +37,7 @@ use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use storage::recovery::{RecoveryOptions, RecoveryReport, Topics};
+use storage::recovery::{Format, RecoveryOptions, RecoveryReport, Topics, raise_format};
 use storage::store::{DirectoryLocks, StoreOptions};
 use tier::Remote;
 
@@ -90,7 +90,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let http = http.map(serve_http).transpose()?;
     let is_controller = |listener: &Listener| listener.controller;
     if settings.listeners.iter().any(is_controller) {
-        storage::recovery::mark_in_cluster(&settings.data_dir)?;
+        raise_format(&settings.data_dir, Format::InCluster)?;
     }
     let mut should_stop = || fatal.is_raised() || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
@@ -647,7 +647,7 @@ fn recover(
     };
     let tail_bytes = settings.limits.tail_bytes;
     let options = RecoveryOptions::for_broker(settings.shards, tail_bytes, small_ring(settings));
-    let recovering = storage::recovery::recover_on(&options, &ring, &pool, data_dir, topics);
+    let recovering = storage::recovery::recover(&options, &ring, &pool, data_dir, topics);
     let report = runtime::tasks::block_on(&ring, recovering)?;
     if report.commits > 0 {
         tracing::info!(

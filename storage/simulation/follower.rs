@@ -17,7 +17,7 @@ use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::{AppendError, Log, LogConfig, LogId, Origin};
-use storage::recovery::{Topics, recover};
+use storage::recovery::{RecoveryOptions, Topics, recover};
 use storage::scheduler::DiskScheduler;
 use storage::store::{Store, StoreOptions};
 
@@ -219,7 +219,8 @@ impl Engine {
             name_of: &|_| Some("topic".to_owned()),
             is_deleted: &|_| false,
         };
-        let recovered = recover(&self.ring, &self.pool, &data_dir(), topics).await;
+        let options = RecoveryOptions::default();
+        let recovered = recover(&options, &self.ring, &self.pool, &data_dir(), topics).await;
         let report = recovered.map_err(|error| failed(error.to_string()))?;
         if let Some((path, error)) = report.errors.first() {
             return Err(failed(format!("{path}: {error}")));

@@ -18,7 +18,7 @@ use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::log::{Log, LogConfig, OpenError};
-use storage::recovery::{ListedPartition, RecoveryError, Topics, recover};
+use storage::recovery::{ListedPartition, RecoveryError, RecoveryOptions, Topics, recover};
 use storage::scheduler::DiskScheduler;
 use storage::store::{DirectoryLocks, Store, StoreError, StoreOptions};
 
@@ -248,7 +248,8 @@ impl Process {
             name_of: &known,
             is_deleted: &|id| known(id).is_none(),
         };
-        let recovered = recover(&self.ring, &self.pool, &data_dir(), topics).await;
+        let options = RecoveryOptions::default();
+        let recovered = recover(&options, &self.ring, &self.pool, &data_dir(), topics).await;
         let report = recovered.map_err(|error| {
             let is_corruption = !matches!(error, RecoveryError::Io { .. });
             self.failed("recovery", &error, is_corruption)

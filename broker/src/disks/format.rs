@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use metadata::image::ClusterImage;
 use metadata::records::CIDR_HOSTS;
-use storage::recovery::mark_cidr_metadata;
+use storage::recovery::{Format, raise_format};
 
 pub(crate) struct FormatUpdater {
     data_dir: PathBuf,
@@ -31,7 +31,7 @@ impl FormatUpdater {
         if self.is_raised.get() || image.metadata_version() < CIDR_HOSTS {
             return;
         }
-        match mark_cidr_metadata(&self.data_dir) {
+        match raise_format(&self.data_dir, Format::CidrMetadata) {
             Ok(()) => self.is_raised.set(true),
             Err(error) if !self.has_logged.replace(true) => tracing::error!(
                 directory = %self.data_dir.display(),

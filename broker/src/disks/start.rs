@@ -12,7 +12,7 @@ use host::log_dir::{ADDITIONAL_DIR_MARKER, LogDir, LogDirs};
 use quorum::driver::startup::check_identity;
 use quorum::format::data_dirs;
 use storage::durable_file;
-use storage::recovery::{check_format, free_unused_space, mark_data_elsewhere};
+use storage::recovery::{Format, check_format, free_unused_space, raise_format};
 
 /// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
@@ -45,7 +45,7 @@ pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Dire
             );
             continue;
         }
-        mark_data_elsewhere(first)?;
+        raise_format(first, Format::Spread)?;
         let dir = LogDir::new(path);
         match lock_additional(path) {
             Ok(lock) => locks.push(lock),
@@ -84,6 +84,6 @@ fn lock_additional(path: &Path) -> anyhow::Result<DirectoryLock> {
     }
     let lock = DirectoryLock::take(path)?;
     check_format(path)?;
-    mark_data_elsewhere(path)?;
+    raise_format(path, Format::Spread)?;
     Ok(lock)
 }

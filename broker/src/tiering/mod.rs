@@ -23,6 +23,7 @@ use metadata::image::{ClusterImage, ConfigResource};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use storage::log::Log;
+use storage::recovery::{Format, raise_format};
 use tier::catalog::Catalog;
 use tier::segment::Lineage;
 use tier::{Remote, RemoteOptions};
@@ -142,7 +143,7 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
     };
     let remote =
         Remote::start(&store_configs(settings.layers()), &options).context("tiered storage")?;
-    storage::recovery::mark_data_elsewhere(&settings.data_dir)?;
+    raise_format(&settings.data_dir, Format::Spread)?;
     Ok(Some(remote))
 }
 

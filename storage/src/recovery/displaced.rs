@@ -61,7 +61,7 @@ pub(super) async fn resolve_displaced(
 /// logs those of unknown topics.
 pub(super) async fn check_unlisted(
     ring: &Ring,
-    unlisted: impl Iterator<Item = PathBuf>,
+    unlisted: Vec<PathBuf>,
     topics: &Topics<'_>,
 ) -> io::Result<()> {
     let mut unknown = Vec::new();

@@ -15,15 +15,21 @@ use crate::durable_file;
 const FILE: &str = "format.version";
 /// The newest format that this release reads.
 const FORMAT: u32 = 4;
-/// The format of a broker that has never been part of a cluster.
-const ALONE: u32 = 1;
-/// The metadata log names the quorum's voters, and has records of several nodes.
-const IN_CLUSTER: u32 = 2;
-/// Some records may be elsewhere: in further data directories, or in the remote tier.
-const SPREAD: u32 = 3;
-/// The cluster has `metadata.version` 32 or later, so the host of an ACL may be a CIDR range.
-const CIDR_METADATA: u32 = 4;
 const FIRST_LINE: &str = "Millrace data directory";
+
+/// The formats of a data directory, each with what older versions cannot handle.
+#[derive(Debug, Clone, Copy)]
+pub enum Format {
+    /// The broker has never been part of a cluster.
+    Alone = 1,
+    /// Other nodes may join, so the metadata log names the quorum's voters and has records of several nodes.
+    InCluster = 2,
+    /// Some records may be where older versions would not look: in further data directories, or in the remote tier.
+    Spread = 3,
+    /// The cluster has `metadata.version` 32 or later, so the host of an ACL may be a CIDR range, which older versions
+    /// would ignore.
+    CidrMetadata = 4,
+}
 
 /// Why a data directory is rejected.
 #[derive(Debug, Error)]
@@ -58,7 +64,7 @@ pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             std::fs::create_dir_all(data_dir).map_err(io)?;
-            let text = text_of(ALONE);
+            let text = text_of(Format::Alone as u32);
             return durable_file::replace(data_dir, FILE, text.as_bytes()).map_err(io);
         }
         Err(error) => return Err(io(error)),
@@ -70,31 +76,12 @@ pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
     }
 }
 
-/// Marks the directory of a node that others may join, before its metadata log has what older versions cannot read.
+/// Raises the format of a directory. The caller does so before it writes anything that needs the format.
 ///
 /// # Errors
 /// The mark cannot be read or written.
-pub fn mark_in_cluster(data_dir: &Path) -> io::Result<()> {
-    raise(data_dir, IN_CLUSTER)
-}
-
-/// Marks a directory before records go where older versions would not look for them.
-///
-/// # Errors
-/// The mark cannot be read or written.
-pub fn mark_data_elsewhere(data_dir: &Path) -> io::Result<()> {
-    raise(data_dir, SPREAD)
-}
-
-/// Marks the directory of a node whose cluster may have ACLs for address ranges, which older versions would ignore.
-///
-/// # Errors
-/// The mark cannot be read or written.
-pub fn mark_cidr_metadata(data_dir: &Path) -> io::Result<()> {
-    raise(data_dir, CIDR_METADATA)
-}
-
-fn raise(data_dir: &Path, least: u32) -> io::Result<()> {
+pub fn raise_format(data_dir: &Path, least: Format) -> io::Result<()> {
+    let least = least as u32;
     let text = std::fs::read_to_string(data_dir.join(FILE))?;
     if format_in(&text).is_some_and(|format| format >= least) {
         return Ok(());
@@ -129,16 +116,16 @@ mod tests {
             newer.contains("format 5, this version reads up to 4"),
             "{newer}"
         );
-        std::fs::write(dir.path().join(FILE), text_of(ALONE)).unwrap();
-        mark_in_cluster(dir.path()).unwrap();
-        mark_in_cluster(dir.path()).unwrap();
+        std::fs::write(dir.path().join(FILE), text_of(Format::Alone as u32)).unwrap();
+        raise_format(dir.path(), Format::InCluster).unwrap();
+        raise_format(dir.path(), Format::InCluster).unwrap();
         let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
-        assert_eq!(text, text_of(IN_CLUSTER));
+        assert_eq!(text, text_of(Format::InCluster as u32));
         check_format(dir.path()).unwrap();
-        mark_cidr_metadata(dir.path()).unwrap();
-        mark_data_elsewhere(dir.path()).unwrap();
+        raise_format(dir.path(), Format::CidrMetadata).unwrap();
+        raise_format(dir.path(), Format::Spread).unwrap();
         let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
-        assert_eq!(text, text_of(CIDR_METADATA));
+        assert_eq!(text, text_of(Format::CidrMetadata as u32));
         check_format(dir.path()).unwrap();
         std::fs::write(dir.path().join(FILE), "garbage").unwrap();
         let corrupt = check_format(dir.path());

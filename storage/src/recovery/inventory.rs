@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{PartitionKey, Topics, displaced, is_notes};
+use super::{Topics, displaced, is_notes};
 use crate::inventory::{self, Inventory, ListedPartition};
 use crate::journal::format::EntryHeader;
 use crate::log::opening::tail_scan::DurableEnd;
@@ -20,8 +20,8 @@ use runtime::ring::Ring;
 /// The inventory of a data directory during recovery.
 pub(super) struct RecoveryInventory<'a> {
     ring: &'a Ring,
-    data_dir: &'a Path,
-    topics: Topics<'a>,
+    pub(super) data_dir: &'a Path,
+    pub(super) topics: Topics<'a>,
     inventory: Inventory,
     /// The shards' files since the last startup, which are merged now.
     folded: Vec<String>,
@@ -68,7 +68,7 @@ impl<'a> RecoveryInventory<'a> {
         listed.retain(|PartitionId { topic_id, .. }, _| !(topics.is_deleted)(*topic_id));
         recovery_inventory.changed |= listed.len() < before;
         recovery_inventory.mark_strays().await?;
-        displaced::check_unlisted(ring, recovery_inventory.unlisted().into_iter(), &topics).await?;
+        displaced::check_unlisted(ring, recovery_inventory.unlisted(), &topics).await?;
         Ok(recovery_inventory)
     }
 
@@ -99,11 +99,8 @@ impl<'a> RecoveryInventory<'a> {
 
     /// Removes the abandoned partitions, except those whose journal entries are kept: the topic and
     /// the directory may both return.
-    pub(super) fn remove_abandoned(&mut self, offline: &[(PartitionKey, OpenError)]) {
-        for (key, _) in offline {
-            self.abandoned
-                .remove(&PartitionId::new(key.topic_id, key.partition));
-        }
+    pub(super) fn remove_abandoned(&mut self, offline: &BTreeMap<PartitionId, OpenError>) {
+        self.abandoned.retain(|id| !offline.contains_key(id));
         self.changed |= !self.abandoned.is_empty();
         self.inventory
             .listed
@@ -143,8 +140,7 @@ impl<'a> RecoveryInventory<'a> {
 
     /// The partition of a directory, when its topic is known and its metadata can be read.
     fn partition_in(&self, dir: &Path) -> Option<LogId> {
-        let (_, partition) = dir.file_name()?.to_str()?.rsplit_once('-')?;
-        let partition = partition.parse().ok()?;
+        let partition = directory::partition_in(dir.file_name()?.to_str()?)?;
         let DirectoryTopic::Is(topic_id) = partition_dir::topic_of(self.ring, dir).ok()? else {
             return None;
         };
@@ -174,52 +170,35 @@ impl<'a> RecoveryInventory<'a> {
             .collect()
     }
 
-    pub(super) fn data_dir(&self) -> &'a Path {
-        self.data_dir
-    }
-
     fn path_of(&self, id: &LogId) -> PathBuf {
         directory::partition_path(self.data_dir, &id.topic, id.partition)
     }
 
     /// Whether a partition must have files.
-    pub(super) fn lists(&self, key: &PartitionKey) -> bool {
-        let id = PartitionId::new(key.topic_id, key.partition);
+    pub(super) fn lists(&self, id: PartitionId) -> bool {
         self.inventory.listed.contains_key(&id)
     }
 
     /// The listed partitions whose directories are gone.
-    pub(super) fn missing(&self) -> Vec<(PartitionKey, OpenError)> {
+    pub(super) fn missing(&self) -> Vec<(PartitionId, OpenError)> {
         let mut missing = Vec::new();
         for id in self.known() {
             let path = self.path_of(&id);
             let name = path.file_name().and_then(|name| name.to_str());
             if name.is_some_and(|name| !self.directories.contains(name)) {
-                let PartitionId {
-                    topic_id,
-                    index: partition,
-                } = id.partition_id();
-                let key = PartitionKey {
-                    topic_id,
-                    partition,
-                };
-                missing.push((key, OpenError::Missing { path }));
+                missing.push((id.partition_id(), OpenError::Missing { path }));
             }
         }
         missing
     }
 
     /// Lists a partition that recovery has written to.
-    pub(super) fn list(&mut self, key: &PartitionKey) {
-        if let Some(topic) = (self.topics.name_of)(key.topic_id)
-            && !self.lists(key)
+    pub(super) fn list(&mut self, id: PartitionId) {
+        if let Some(topic) = (self.topics.name_of)(id.topic_id)
+            && !self.lists(id)
         {
             self.changed = true;
-            self.inventory.list(&LogId {
-                topic_id: key.topic_id,
-                topic: Arc::from(topic),
-                partition: key.partition,
-            });
+            self.inventory.listed.insert(id, Arc::from(topic));
         }
     }
 
@@ -251,16 +230,14 @@ impl<'a> RecoveryInventory<'a> {
 
     /// Returns the sorted partitions, each with the durable end from its note.
     pub(super) fn into_listed(self, notes: &[EntryHeader]) -> Arc<[ListedPartition]> {
-        let id_of = |note: &EntryHeader| PartitionId::new(note.topic_id, note.partition);
-        let durable: BTreeMap<PartitionId, &EntryHeader> =
-            notes.iter().map(|note| (id_of(note), note)).collect();
-        let listed = self.inventory.listed.into_keys().map(|id| {
-            let noted = durable.get(&id).map(|note| {
-                let mut end = DurableEnd::default();
-                end.note(note);
-                end
-            });
-            ListedPartition { id, noted }
+        let mut ends: BTreeMap<PartitionId, DurableEnd> = BTreeMap::new();
+        for note in notes {
+            let id = PartitionId::new(note.topic_id, note.partition);
+            ends.entry(id).or_default().note(note);
+        }
+        let listed = self.inventory.listed.into_keys().map(|id| ListedPartition {
+            id,
+            noted: ends.get(&id).copied(),
         });
         listed.collect()
     }

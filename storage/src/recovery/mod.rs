@@ -18,6 +18,7 @@ mod stored;
 mod unused_space;
 mod workers;
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fmt;
 use std::io;
@@ -28,9 +29,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
-pub use self::format_mark::{
-    FormatMarkError, check_format, mark_cidr_metadata, mark_data_elsewhere, mark_in_cluster,
-};
+pub use self::format_mark::{Format, FormatMarkError, check_format, raise_format};
 use self::inventory::RecoveryInventory;
 use self::journal_scan::ScannedJournal;
 pub use self::options::RecoveryOptions;
@@ -75,6 +74,16 @@ pub enum RecoveryError {
     },
 }
 
+impl RecoveryError {
+    /// Returns a function that adds the path to an I/O error.
+    pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| Self::Io {
+            path: path.to_owned(),
+            source,
+        }
+    }
+}
+
 /// What recovery did.
 #[derive(Debug, Default)]
 pub struct RecoveryReport {
@@ -95,13 +104,6 @@ pub struct RecoveryReport {
     pub listed: Arc<[ListedPartition]>,
 }
 
-/// A partition that the journals mention.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct PartitionKey {
-    topic_id: Uuid,
-    partition: i32,
-}
-
 /// The metadata's view of topics. A topic that is neither known nor deleted may belong to a
 /// different version of the metadata, so none of its data is removed.
 #[derive(Clone, Copy)]
@@ -117,36 +119,20 @@ impl fmt::Debug for Topics<'_> {
     }
 }
 
-/// Runs [`recover_on`] without other threads.
-///
-/// # Errors
-/// As [`recover_on`].
-pub async fn recover(
-    ring: &Ring,
-    pool: &ExtentPool,
-    data_dir: &Path,
-    topics: Topics<'_>,
-) -> Result<RecoveryReport, RecoveryError> {
-    recover_on(&RecoveryOptions::default(), ring, pool, data_dir, topics).await
-}
-
 /// Replays every journal in `data_dir`, regardless of how many shards wrote them. Entries of
 /// deleted topics are skipped, and those of unknown topics are kept for a later startup. The
 /// result does not depend on the number of threads.
 ///
 /// # Errors
 /// A journal is unreadable, or corrupt before its end. No log may be opened then.
-pub async fn recover_on(
+pub async fn recover(
     options: &RecoveryOptions,
     ring: &Ring,
     pool: &ExtentPool,
     data_dir: &Path,
     topics: Topics<'_>,
 ) -> Result<RecoveryReport, RecoveryError> {
-    let io = |source| RecoveryError::Io {
-        path: data_dir.to_owned(),
-        source,
-    };
+    let io = RecoveryError::io(data_dir);
     let mut report = RecoveryReport::default();
     let paths = list_journals(ring, data_dir).await.map_err(io)?;
     displaced::resolve_displaced(ring, data_dir, &topics)
@@ -156,38 +142,32 @@ pub async fn recover_on(
     let mut recovery_inventory = recovery_inventory.map_err(io)?;
     let missing = recovery_inventory.missing();
     let workers = Workers::start(ring, pool, data_dir, options);
-    let mut redo = Redo::new(
-        &workers,
-        topics,
-        &recovery_inventory,
-        options.held_bytes_max,
-    );
+    let held_bytes_max = options.held_bytes_max;
+    let mut redo = Redo::new(&workers, &recovery_inventory, held_bytes_max, &mut report);
     let mut journals = Vec::new();
     for scan in ReadAhead::new(&workers, paths, options.read_ahead_bytes()) {
-        while let Some(batch) = scan.next().await {
+        while let Ok(batch) = scan.batches.recv().await {
             redo.replay(&scan.path, batch).await.map_err(io)?;
         }
-        journals.push(scan.end().await?);
+        journals.push(scan.end.await?);
     }
-    report.journals = journals.len();
-    let Outcome { touched, offline } = redo.finish(&mut report).await.map_err(io)?;
+    let Outcome { touched, offline } = redo.finish().await.map_err(io)?;
     drop(workers);
     recovery_inventory.remove_abandoned(&offline);
+    report.journals = journals.len();
     report.partitions = touched.len();
-    for (key, _) in &touched {
-        recovery_inventory.list(key); // its names are durable
+    let mut notes = Vec::new();
+    for (id, touched) in touched {
+        recovery_inventory.list(id); // its names are durable
+        notes.extend(touched.note(id));
     }
-    let notes = touched
-        .iter()
-        .filter_map(|(key, touched)| touched.note(key));
-    let notes: Vec<EntryHeader> = notes.collect();
     // A crash may follow any step below. The journals are emptied last, when everything in them is
     // durable elsewhere, so a restart before that replays them again.
     keep_entries(ring, pool, &recovery_inventory, &journals, &offline).await?;
     let replaced = salvage::replace_notes(ring, pool, data_dir, &notes).await;
     replaced.map_err(io)?;
-    for (key, error) in offline.into_iter().chain(missing) {
-        report.take_offline(&key, error);
+    for (id, error) in offline.into_iter().chain(missing) {
+        report.take_offline(id, error);
     }
     // The inventory must not list a partition whose directory a power failure could lose.
     ring.sync_dir(data_dir).await.map_err(io)?;
@@ -201,11 +181,11 @@ pub async fn recover_on(
             scan.empty(ring, pool).await?;
         }
     }
-    let mut copies = journals
+    let copies: Vec<_> = journals
         .iter()
         .filter(|scan| is_salvage(&scan.path))
-        .peekable();
-    if copies.peek().is_some() {
+        .collect();
+    if !copies.is_empty() {
         for scan in copies {
             ring.unlink_if_there(&scan.path).await.map_err(io)?;
         }
@@ -222,41 +202,33 @@ async fn keep_entries(
     pool: &ExtentPool,
     recovery_inventory: &RecoveryInventory<'_>,
     journals: &[ScannedJournal],
-    offline: &[(PartitionKey, OpenError)],
+    offline: &BTreeMap<PartitionId, OpenError>,
 ) -> Result<(), RecoveryError> {
     if offline.is_empty() {
         return Ok(());
     }
-    let data_dir = recovery_inventory.data_dir();
-    let is_offline = |entry: &EntryHeader| {
-        let mut keys = offline.iter().map(|(key, _)| key);
-        keys.any(|key| entry.is_of(key.topic_id, key.partition))
-    };
+    let data_dir = recovery_inventory.data_dir;
     let mut number = salvage::next_number(ring, data_dir, SALVAGE_SHARD);
     for scan in journals {
         let to = salvage::path(data_dir, SALVAGE_SHARD, number);
         let journal = &scan.path;
-        let before = scan.sequence;
-        let wanted =
-            |entry: &EntryHeader| is_offline(entry) && recovery_inventory.counts(journal, entry);
-        number += salvage::copy(ring, pool, journal, &to, before, wanted)
-            .await?
-            .min(1);
+        let wanted = |entry: &EntryHeader| {
+            offline.contains_key(&PartitionId::new(entry.topic_id, entry.partition))
+                && recovery_inventory.counts(journal, entry)
+        };
+        let copied = salvage::copy(ring, pool, journal, &to, scan.sequence, wanted).await?;
+        number += copied.min(1);
     }
     Ok(())
 }
 
 impl RecoveryReport {
-    fn take_offline(&mut self, key: &PartitionKey, error: OpenError) {
-        if self
-            .offline
-            .contains(&PartitionId::new(key.topic_id, key.partition))
-        {
+    fn take_offline(&mut self, id: PartitionId, error: OpenError) {
+        if self.offline.contains(&id) {
             return;
         }
         tracing::error!("partition offline (out of service) after log recovery: {error}");
-        self.offline
-            .push(PartitionId::new(key.topic_id, key.partition));
+        self.offline.push(id);
         let name = match &error {
             OpenError::Io { path, .. }
             | OpenError::Corrupt { path, .. }

@@ -29,19 +29,9 @@ pub(super) struct Batch {
 /// The scan of one journal. Dropping it ends the scan.
 pub(super) struct RunningScan {
     pub(super) path: PathBuf,
-    batches: Receiver<Batch>,
-    end: Task<Result<ScannedJournal, RecoveryError>>,
-}
-
-impl RunningScan {
-    /// The next commits; `None` after the last, or after an error, which [`Self::end`] returns.
-    pub(super) async fn next(&self) -> Option<Batch> {
-        self.batches.recv().await.ok()
-    }
-
-    pub(super) async fn end(self) -> Result<ScannedJournal, RecoveryError> {
-        self.end.await
-    }
+    /// The channel closes after the last commits, or after an error, which `end` returns.
+    pub(super) batches: Receiver<Batch>,
+    pub(super) end: Task<Result<ScannedJournal, RecoveryError>>,
 }
 
 /// Yields the scans of journals in order, and starts the following ones early.

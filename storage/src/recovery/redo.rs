@@ -13,12 +13,13 @@ use super::inventory::RecoveryInventory;
 use super::read_ahead::Batch;
 use super::stored::clear_stored;
 use super::workers::Workers;
-use super::{PartitionKey, RecoveryReport, Topics, is_notes};
+use super::{RecoveryReport, is_notes};
 use crate::journal::format::EntryHeader;
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::log::partition_dir::{has_log, repair_in_progress};
 use crate::log::producer_state::snapshot::RecoveryPoint;
 use crate::log::{Covered, OpenError, adopt_dir, covered, directory, is_full};
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
@@ -40,17 +41,13 @@ struct HeldEntry {
 
 pub(super) struct Redo<'a> {
     workers: &'a Workers<'a>,
-    topics: Topics<'a>,
     recovery_inventory: &'a RecoveryInventory<'a>,
-    targets: BTreeMap<PartitionKey, Target>,
+    targets: BTreeMap<PartitionId, Target>,
     /// What was read and is not written yet.
-    held: BTreeMap<PartitionKey, Vec<HeldEntry>>,
+    held: BTreeMap<PartitionId, Vec<HeldEntry>>,
     held_bytes: usize,
     held_bytes_max: usize,
-    commits: u64,
-    entries: u64,
-    skipped: u64,
-    bytes: u64,
+    report: &'a mut RecoveryReport,
 }
 
 /// A partition that has journal entries and can be replayed.
@@ -86,7 +83,7 @@ impl Touched {
 
     /// The note that preserves the partition's durable end once the journals are emptied, unless
     /// its files already record it. Only the first open checks that the files are complete.
-    pub(super) fn note(&self, key: &PartitionKey) -> Option<EntryHeader> {
+    pub(super) fn note(&self, id: PartitionId) -> Option<EntryHeader> {
         let end_offset = self.durable.offset();
         let end = RecoveryPoint {
             end_offset,
@@ -94,7 +91,7 @@ impl Touched {
             position: 0,
         };
         let is_settled = !self.has_appends && end_offset <= self.covered.durable_before;
-        (!is_settled).then(|| end.to_note(key.topic_id, key.partition))
+        (!is_settled).then(|| end.to_note(id.topic_id, id.index))
     }
 }
 
@@ -119,29 +116,25 @@ struct NewTarget {
 impl<'a> Redo<'a> {
     pub(super) fn new(
         workers: &'a Workers<'a>,
-        topics: Topics<'a>,
         recovery_inventory: &'a RecoveryInventory<'a>,
         held_bytes_max: usize,
+        report: &'a mut RecoveryReport,
     ) -> Self {
         Self {
             workers,
-            topics,
             recovery_inventory,
             targets: BTreeMap::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
             held_bytes_max,
-            commits: 0,
-            entries: 0,
-            skipped: 0,
-            bytes: 0,
+            report,
         }
     }
 
     /// Replays the next commits of a journal.
     pub(super) async fn replay(&mut self, journal: &Path, batch: Batch) -> io::Result<()> {
         for commit in batch.commits {
-            self.commits += u64::from(!is_notes(journal));
+            self.report.commits += u64::from(!is_notes(journal));
             let entries = commit
                 .entries()
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
@@ -159,12 +152,9 @@ impl<'a> Redo<'a> {
     }
 
     fn hold(&mut self, header: &EntryHeader, bytes: ExtentSlice, is_relaxed: bool) {
-        self.entries += 1;
-        let key = PartitionKey {
-            topic_id: header.topic_id,
-            partition: header.partition,
-        };
-        self.held.entry(key).or_default().push(HeldEntry {
+        self.report.entries += 1;
+        let id = PartitionId::new(header.topic_id, header.partition);
+        self.held.entry(id).or_default().push(HeldEntry {
             header: *header,
             bytes,
             is_relaxed,
@@ -173,40 +163,41 @@ impl<'a> Redo<'a> {
 
     /// Decides how the held partitions that are new are handled.
     async fn add_targets(&mut self) -> io::Result<()> {
-        let (mut keys, mut new) = (Vec::new(), Vec::new());
-        for key in self.held.keys() {
-            if self.targets.contains_key(key) {
+        let (mut ids, mut new) = (Vec::new(), Vec::new());
+        for &id in self.held.keys() {
+            if self.targets.contains_key(&id) {
                 continue;
             }
-            let Some(topic) = (self.topics.name_of)(key.topic_id) else {
-                let target = self.target_of_unknown_topic(key);
-                self.targets.insert(key.clone(), target);
+            let Some(topic) = (self.recovery_inventory.topics.name_of)(id.topic_id) else {
+                let target = self.target_of_unknown_topic(id);
+                self.targets.insert(id, target);
                 continue;
             };
-            let data_dir = self.recovery_inventory.data_dir();
-            keys.push(key.clone());
+            let data_dir = self.recovery_inventory.data_dir;
+            ids.push(id);
             new.push(NewTarget {
-                dir: directory::partition_path(data_dir, &topic, key.partition),
-                topic_id: key.topic_id,
-                is_listed: self.recovery_inventory.lists(key),
+                dir: directory::partition_path(data_dir, &topic, id.index),
+                topic_id: id.topic_id,
+                is_listed: self.recovery_inventory.lists(id),
             });
         }
         // One at a time on each worker: its blocking calls cannot wait for a free descriptor.
         let targets = self.workers.map(new, 1, touch).await;
-        for (key, target) in keys.into_iter().zip(targets) {
-            self.targets.insert(key, target?);
+        for (id, target) in ids.into_iter().zip(targets) {
+            self.targets.insert(id, target?);
         }
         Ok(())
     }
 
-    fn target_of_unknown_topic(&self, key: &PartitionKey) -> Target {
+    fn target_of_unknown_topic(&self, id: PartitionId) -> Target {
+        let is_deleted = self.recovery_inventory.topics.is_deleted;
         // Deleting a partition removes it from the inventory.
-        if (self.topics.is_deleted)(key.topic_id) || !self.recovery_inventory.lists(key) {
+        if is_deleted(id.topic_id) || !self.recovery_inventory.lists(id) {
             return Target::Deleted;
         }
-        let what = format!("the metadata does not know the topic {}", key.topic_id);
+        let what = format!("the metadata does not know the topic {}", id.topic_id);
         Target::Offline(OpenError::Io {
-            path: self.recovery_inventory.data_dir().to_owned(),
+            path: self.recovery_inventory.data_dir.to_owned(),
             source: io::Error::new(io::ErrorKind::NotFound, what),
         })
     }
@@ -215,66 +206,56 @@ impl<'a> Redo<'a> {
     async fn write_held(&mut self) -> io::Result<()> {
         self.add_targets().await?;
         self.held_bytes = 0;
-        let (mut keys, mut writes) = (Vec::new(), Vec::new());
-        for (key, held) in std::mem::take(&mut self.held) {
-            match self.targets.get_mut(&key) {
+        let (mut ids, mut writes) = (Vec::new(), Vec::new());
+        for (id, held) in std::mem::take(&mut self.held) {
+            match self.targets.get_mut(&id) {
                 Some(Target::Touched(touched)) => {
                     let Some(appends) = touched.apply(held) else {
                         continue;
                     };
                     let bytes = appends.iter().map(|(header, _)| u64::from(header.bytes));
-                    self.bytes += bytes.sum::<u64>();
+                    self.report.bytes += bytes.sum::<u64>();
                     writes.push((touched.dir.clone(), appends));
-                    keys.push(key);
+                    ids.push(id);
                 }
                 Some(Target::Offline(_)) => {}
-                Some(Target::Deleted) | None => self.skipped += held.len() as u64,
+                Some(Target::Deleted) | None => self.report.skipped_entries += held.len() as u64,
             }
         }
         let compare = |ring: Ring, pool: ExtentPool, (dir, mut appends): (PathBuf, Appends)| async move {
             clear_stored(&ring, &pool, &dir, &mut appends).await;
             (dir, appends)
         };
-        let writes = self
-            .workers
-            .map(
-                writes,
-                COMPARED_AT_ONCE.div_ceil(self.workers.count()),
-                compare,
-            )
-            .await;
-        let at_once = AT_ONCE.div_ceil(self.workers.count());
+        let writes = self.workers.map(writes, COMPARED_AT_ONCE, compare).await;
         let write_one = |ring: Ring, _, (dir, appends): (PathBuf, Appends)| async move {
             write(&ring, &dir, &appends).await
         };
-        let results = self.workers.map(writes, at_once, write_one).await;
-        for (key, written) in keys.into_iter().zip(results) {
+        let results = self.workers.map(writes, AT_ONCE, write_one).await;
+        for (id, written) in ids.into_iter().zip(results) {
             match written {
                 Ok(()) => {}
                 Err((_, source)) if affects_all_partitions(&source) => return Err(source),
                 // The other partitions go on without this one.
                 Err((path, source)) => {
                     let offline = Target::Offline(OpenError::Io { path, source });
-                    self.targets.insert(key, offline);
+                    self.targets.insert(id, offline);
                 }
             }
         }
         Ok(())
     }
 
-    /// Writes the remaining entries and fills in the report.
-    pub(super) async fn finish(mut self, report: &mut RecoveryReport) -> io::Result<Outcome> {
+    /// Writes the remaining entries.
+    pub(super) async fn finish(mut self) -> io::Result<Outcome> {
         self.write_held().await?;
-        report.commits = self.commits;
-        report.entries = self.entries;
-        report.skipped_entries = self.skipped;
-        report.bytes = self.bytes;
         let mut outcome = Outcome::default();
-        for (key, target) in self.targets {
+        for (id, target) in self.targets {
             match target {
                 Target::Deleted => {}
-                Target::Touched(touched) => outcome.touched.push((key, touched)),
-                Target::Offline(error) => outcome.offline.push((key, error)),
+                Target::Touched(touched) => outcome.touched.push((id, touched)),
+                Target::Offline(error) => {
+                    outcome.offline.insert(id, error);
+                }
             }
         }
         Ok(outcome)
@@ -345,8 +326,8 @@ async fn write_segment(
 /// The partitions that the journals mention: what was replayed, and what could not be.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
-    pub(super) touched: Vec<(PartitionKey, Touched)>,
-    pub(super) offline: Vec<(PartitionKey, OpenError)>,
+    pub(super) touched: Vec<(PartitionId, Touched)>,
+    pub(super) offline: BTreeMap<PartitionId, OpenError>,
 }
 
 /// Whether an error affects all partitions: a lack of space, quota, descriptors or memory.

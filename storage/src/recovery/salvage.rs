@@ -48,13 +48,12 @@ pub(crate) fn number_above<'a>(names: impl Iterator<Item = &'a str>, shard: u32)
 
 /// Whether a file name is that of a whole copy.
 pub(super) fn is_copy(name: &str) -> bool {
-    let mut numbers = name
+    let numbers = name
         .strip_prefix(PREFIX)
-        .into_iter()
-        .flat_map(|rest| rest.split('-'));
-    let shard = numbers.next().and_then(|shard| shard.parse::<u32>().ok());
-    let number = numbers.next().and_then(|number| number.parse::<u64>().ok());
-    shard.is_some() && number.is_some() && numbers.next().is_none()
+        .and_then(|rest| rest.split_once('-'));
+    numbers.is_some_and(|(shard, number)| {
+        shard.parse::<u32>().is_ok() && number.parse::<u64>().is_ok()
+    })
 }
 
 /// Whether a file name is that of a salvage file which a crash left unfinished.
@@ -74,9 +73,9 @@ pub(crate) async fn copy(
     before: u64,
     wanted: impl Fn(&EntryHeader) -> bool,
 ) -> Result<u64, RecoveryError> {
-    let io = io_error(to);
+    let io = RecoveryError::io(to);
     let mut scan = JournalScan::open(ring, pool, journal).await?;
-    let mut copy = Copy::create(ring, pool, to).await.map_err(&io)?;
+    let mut copy = Copy::create(ring, pool, to).await.map_err(io)?;
     while scan.sequence() < before {
         let sequence = scan.sequence();
         let Some(commit) = scan.next().await? else {
@@ -91,14 +90,16 @@ pub(crate) async fn copy(
             source,
         })?;
         let entries = entries.filter(|(header, _)| wanted(header));
-        copy.commit(entries).await.map_err(&io)?;
+        copy.commit(entries).await.map_err(io)?;
     }
     copy.finish(to, scan.is_relaxed()).await.map_err(io)
 }
 
 /// The salvage files of a data directory, in replay order.
 pub(crate) fn list(ring: &Ring, data_dir: &Path) -> Result<Vec<PathBuf>, RecoveryError> {
-    let entries = ring.list_dir(data_dir).map_err(io_error(data_dir))?;
+    let entries = ring
+        .list_dir(data_dir)
+        .map_err(RecoveryError::io(data_dir))?;
     let files = entries.iter().filter(|file| is_copy(file.name()));
     let mut paths: Vec<_> = files.map(|file| data_dir.join(&file.name)).collect();
     paths.sort_unstable();
@@ -115,8 +116,8 @@ pub(crate) async fn filter(
     wanted: impl Fn(&EntryHeader) -> bool,
 ) -> Result<bool, RecoveryError> {
     let first_name = to(0);
-    let io = io_error(&first_name);
-    let mut copy = Copy::create(ring, pool, &first_name).await.map_err(&io)?;
+    let io = RecoveryError::io(&first_name);
+    let mut copy = Copy::create(ring, pool, &first_name).await.map_err(io)?;
     let (mut end_offset, mut is_relaxed) = (0, false);
     for source in sources {
         let mut scan = JournalScan::open(ring, pool, source).await?;
@@ -128,7 +129,7 @@ pub(crate) async fn filter(
             let kept = entries
                 .filter(|(header, _)| wanted(header))
                 .inspect(|(header, _)| end_offset = end_offset.max(header.end_offset));
-            copy.commit(kept).await.map_err(&io)?;
+            copy.commit(kept).await.map_err(io)?;
         }
         scan.check_end().await?;
         is_relaxed |= scan.is_relaxed();
@@ -148,27 +149,15 @@ pub(crate) async fn drop_entries(
         !partitions.contains(&PartitionId::new(entry.topic_id, entry.partition))
     };
     for path in list(ring, data_dir)? {
-        if !filter(
-            ring,
-            pool,
-            slice::from_ref(&path),
-            |_| path.clone(),
-            is_kept,
-        )
-        .await?
-        {
-            ring.unlink(&path).await.map_err(io_error(&path))?;
-            ring.sync_dir(data_dir).await.map_err(io_error(data_dir))?;
+        let sources = slice::from_ref(&path);
+        if !filter(ring, pool, sources, |_| path.clone(), is_kept).await? {
+            ring.unlink(&path).await.map_err(RecoveryError::io(&path))?;
+            ring.sync_dir(data_dir)
+                .await
+                .map_err(RecoveryError::io(data_dir))?;
         }
     }
     Ok(())
-}
-
-fn io_error(path: &Path) -> impl Fn(std::io::Error) -> RecoveryError {
-    |source| RecoveryError::Io {
-        path: path.to_owned(),
-        source,
-    }
 }
 
 /// Durably replaces the notes file with the notes of partitions whose files do not record their

@@ -6,9 +6,9 @@
 use std::io;
 use std::path::Path;
 
-use crate::journal::format::{EntryHeader, PAGE_BYTES};
+use crate::journal::format::EntryHeader;
 use crate::log::directory;
-use crate::units::{page_floor, to_usize};
+use crate::units::{page_ceil, page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{FileOptions, Ring};
 
@@ -54,13 +54,7 @@ async fn clear_of_segment(
             .take_while(|(header, _)| is_near(header))
             .count();
         let (near, rest) = entries.split_at_mut(count);
-        let len = to_usize(
-            near[count - 1]
-                .0
-                .end_position()
-                .next_multiple_of(PAGE_BYTES)
-                - start,
-        );
+        let len = to_usize(page_ceil(near[count - 1].0.end_position()) - start);
         let stored = ring.read_at(&file, pool.allocate(len), len, start).await?;
         for (header, bytes) in near {
             let range =

@@ -97,8 +97,8 @@ impl<'a> Workers<'a> {
         })
     }
 
-    /// Runs `work` for each item, on each worker for up to `at_once` concurrently. The results are
-    /// in the order of the items.
+    /// Runs `work` for each item, for about `at_once` concurrently, and for at least one on each
+    /// worker. The results are in the order of the items.
     pub(super) async fn map<I, T, W>(
         &self,
         items: Vec<I>,
@@ -110,6 +110,7 @@ impl<'a> Workers<'a> {
         T: Send + 'static,
         W: Future<Output = T> + 'static,
     {
+        let at_once = at_once.div_ceil(self.count());
         let mut shares: Vec<Vec<_>> = (0..self.count()).map(|_| Vec::new()).collect();
         for (index, item) in items.into_iter().enumerate() {
             shares[index % self.count()].push((index, item));

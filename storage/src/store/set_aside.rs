@@ -150,10 +150,7 @@ impl Store {
         }
         for id in ids {
             let dir = self.path_of(id);
-            let io = |source| RecoveryError::Io {
-                path: dir.clone(),
-                source,
-            };
+            let io = RecoveryError::io(&dir);
             // An attempt that was interrupted has left a complete file, and may have dropped some of the entries since.
             if self.has_directory(id) && self.salvaged_end(&dir).map_err(io)?.is_none() {
                 let to = |end_offset| directory::salvage_path(&dir, end_offset);

@@ -12,7 +12,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
 use storage::journal::format::{CommitHeader, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
 use storage::log::{Log, LogConfig, OpenError, ReadError};
-use storage::recovery::{RecoveryError, Topics, recover};
+use storage::recovery::{RecoveryError, RecoveryOptions, Topics, recover};
 
 use crate::harness::{Setup, append_durably, batch, id, numbers, read_all, run, settle};
 
@@ -76,7 +76,8 @@ fn recover_only(dir: &Path) -> Result<(), RecoveryError> {
             name_of: &|_| Some("topic7".to_owned()),
             is_deleted: &|_| false,
         };
-        recover(&ring, &pool, dir, topics).await.map(drop)
+        let options = RecoveryOptions::default();
+        recover(&options, &ring, &pool, dir, topics).await.map(drop)
     })
 }
 
@@ -289,7 +290,10 @@ fn entries_of_a_deleted_topic_are_skipped() {
             name_of: &|_| None,
             is_deleted: &|_| true,
         };
-        recover(&ring, &pool, dir.path(), topics).await.unwrap()
+        let options = RecoveryOptions::default();
+        recover(&options, &ring, &pool, dir.path(), topics)
+            .await
+            .unwrap()
     });
     assert_eq!((report.skipped_entries, report.partitions), (5, 0));
 }

@@ -18,7 +18,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
 use storage::log::producer_state::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
-use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover_on};
+use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover};
 use storage::scheduler::DiskScheduler;
 use storage::store::{Store, StoreOptions};
 
@@ -115,9 +115,7 @@ fn run_here<T>(
             threads: setup.recovery_threads,
             ..RecoveryOptions::default()
         };
-        let report = recover_on(&recovery, &ring, &pool, dir, topics)
-            .await
-            .unwrap();
+        let report = recover(&recovery, &ring, &pool, dir, topics).await.unwrap();
         let options = StoreOptions {
             account: Default::default(),
             data_dir: dir.to_owned(),

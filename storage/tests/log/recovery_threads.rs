@@ -8,7 +8,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
 use storage::journal::format::{PAGE_BYTES, SUPERBLOCKS_BYTES};
 use storage::log::{Log, LogConfig};
-use storage::recovery::{RecoveryError, RecoveryOptions, RecoveryReport, Topics, recover_on};
+use storage::recovery::{self, RecoveryError, RecoveryOptions, RecoveryReport, Topics};
 
 use crate::harness::{Setup, append_durably, batch, id, numbers, read_all, run};
 
@@ -53,7 +53,7 @@ fn recover(
         name_of: &|_| Some("topic7".to_owned()),
         is_deleted: &|_| false,
     };
-    block_on(&ring, recover_on(options, &ring, pool, dir, topics))
+    block_on(&ring, recovery::recover(options, &ring, pool, dir, topics))
 }
 
 #[test]
