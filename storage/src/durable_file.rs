@@ -39,9 +39,7 @@ fn replace_using(
     let part = directory.join(format!("{name}.part"));
     let mut file = create(&part)?;
     file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&part, directory.join(name))?;
-    sync_directory(directory)
+    publish(&file, &part, &directory.join(name))
 }
 
 /// Replaces a file with a copy of its first `bytes`, so that hard links to it keep all the data.
@@ -52,8 +50,13 @@ pub(crate) fn replace_by_part(path: &Path, bytes: u64) -> io::Result<()> {
     let part = path.with_extension("tmp");
     let mut file = File::create(&part)?;
     io::copy(&mut File::open(path)?.take(bytes), &mut file)?;
+    publish(&file, &part, path)
+}
+
+/// Syncs a file that was written at `part`, renames it to `path` and syncs the directory.
+pub(crate) fn publish(file: &File, part: &Path, path: &Path) -> io::Result<()> {
     file.sync_all()?;
-    fs::rename(&part, path)?;
+    fs::rename(part, path)?;
     path.parent().map_or(Ok(()), sync_directory)
 }
 

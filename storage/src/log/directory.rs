@@ -165,7 +165,7 @@ pub(crate) fn deleted_file(path: &Path) -> PathBuf {
     with_suffix(path, DELETED_FILE_SUFFIX)
 }
 
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)

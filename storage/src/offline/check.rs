@@ -1,6 +1,8 @@
 //! Verifies one partition: every batch, the order of the offsets, and the auxiliary files. Shell;
 //! `classify` decides.
 
+use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -15,7 +17,7 @@ use super::segment_bytes::SegmentBytes;
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::Hole;
 use crate::log::directory::{self, DAMAGED_FILE};
-use crate::log::indexes::aborted::{AbortedIndex, Digest};
+use crate::log::indexes::aborted::{self, AbortedIndex, Digest};
 use crate::log::indexes::derived::DerivedFiles;
 use crate::log::indexes::index::Index;
 use crate::log::indexes::leader_epochs::{EpochFileError, LeaderEpochs};
@@ -77,11 +79,21 @@ impl PartitionReport {
             .any(|finding| finding.effect.needs_attention())
     }
 
-    fn note(&mut self, file: &Path, position: Option<u64>, what: String, effect: Effect) {
+    pub(super) fn segment(&self, base: i64) -> Option<&SegmentReport> {
+        self.segments.iter().find(|one| one.base_offset == base)
+    }
+
+    /// The base offset of the segment that follows the one at `base`.
+    pub(super) fn base_after(&self, base: i64) -> Option<i64> {
+        let mut bases = self.segments.iter().map(|segment| segment.base_offset);
+        bases.find(|other| *other > base)
+    }
+
+    fn note(&mut self, file: &Path, position: Option<u64>, what: impl Display, effect: Effect) {
         self.findings.push(Finding {
             file: file.to_owned(),
             position,
-            what,
+            what: what.to_string(),
             effect,
         });
     }
@@ -105,11 +117,9 @@ pub fn check_partition(
         gaps_below: i64::MAX,
         ..PartitionOffsets::default()
     });
-    let (read, bytes_of) = (
-        // Treat an unreadable snapshot as corrupt, and go on to the others.
-        |path: &Path| Ok(std::fs::read(path).unwrap_or_default()),
-        |path: &Path| std::fs::metadata(path).map(|file| file.len()),
-    );
+    // Treat an unreadable snapshot as corrupt, and go on to the others.
+    let read = |path: &Path| Ok(std::fs::read(path).unwrap_or_default());
+    let bytes_of = |path: &Path| std::fs::metadata(path).map(|file| file.len());
     let snapshots = Snapshots::read(dir, &files.bases, &files.snapshots, read, bytes_of)?;
     let mut report = PartitionReport {
         segments: Vec::new(),
@@ -126,28 +136,35 @@ pub fn check_partition(
         let partition = report.files.partition;
         report.durable = journals.durable_end(topic_id, partition).offset();
         let what = "the inventory lists this partition, and nothing is left of its log";
-        report.note(dir, None, what.to_owned(), Effect::Offline);
+        report.note(dir, None, what, Effect::Offline);
         return Ok(report);
     }
-    check_small_files(&mut report);
-    check_snapshots(&mut report);
+    check_small_files(dir, &mut report);
+    check_snapshots(dir, &mut report);
     if !report.files.swaps.is_empty() {
         let what = "a compaction was interrupted here; the segments are not checked before a start has completed it";
-        report.note(dir, None, what.to_owned(), Effect::Harmless);
+        report.note(dir, None, what, Effect::Harmless);
         return Ok(report);
     }
-    Segments::new(&mut report, offsets, journals).check(progress)?;
+    let segments = recovered_segments(&mut report, offsets, journals);
+    let scan = Segments {
+        dir,
+        report: &mut report,
+        offsets,
+        aborted: AbortedCheck::default(),
+        progress,
+    };
+    scan.check(segments)?;
     Ok(report)
 }
 
-fn check_small_files(report: &mut PartitionReport) {
-    let dir = report.files.dir.clone();
+fn check_small_files(dir: &Path, report: &mut PartitionReport) {
     if let Some(reason) = report.files.marker.clone() {
         let what = format!("the broker refuses this partition: {}", reason.trim_end());
         report.note(&dir.join(DAMAGED_FILE), None, what, Effect::Offline);
     }
     if !matches!(report.files.topic_id, DirectoryTopic::Is(_)) {
-        let what = "does not say which topic the directory belongs to".to_owned();
+        let what = "does not say which topic the directory belongs to";
         let path = dir.join(directory::METADATA_FILE);
         report.note(&path, None, what, Effect::Offline);
     }
@@ -165,30 +182,29 @@ fn check_small_files(report: &mut PartitionReport) {
         }
     }
     if let Err(error) = &report.files.epochs {
-        let what = error.to_string();
         let path = dir.join(directory::EPOCHS_FILE);
-        report.note(&path, None, what, Effect::Rebuildable);
+        report.note(&path, None, error.to_string(), Effect::Rebuildable);
     }
     let marker = dir.join(incomplete::FILE);
     if marker.exists() {
-        let what = "a repair has marked this replica as incomplete".to_owned();
+        let what = "a repair has marked this replica as incomplete";
         report.note(&marker, None, what, Effect::Harmless);
     }
     for path in report.files.repaired.clone() {
-        let what = "left by a repair that was interrupted".to_owned();
+        let what = "left by a repair that was interrupted";
         report.note(&path, None, what, Effect::Harmless);
     }
 }
 
-fn check_snapshots(report: &mut PartitionReport) {
+fn check_snapshots(dir: &Path, report: &mut PartitionReport) {
     let (offsets, first_base) = (report.files.offsets, report.files.bases.first().copied());
     let is_tiered = offsets.is_ok_and(|offsets| offsets.has_remote_before(first_base));
     if is_tiered && report.point.is_none() {
-        let what = "has no usable snapshot, and begins in the remote tier".to_owned();
-        report.note(&report.files.dir.clone(), None, what, Effect::Offline);
+        let what = "has no usable snapshot, and begins in the remote tier";
+        report.note(dir, None, what, Effect::Offline);
     }
     for offset in report.files.snapshots.clone() {
-        let path = directory::snapshot_path(&report.files.dir, offset);
+        let path = directory::snapshot_path(dir, offset);
         let decoded = std::fs::read(&path).map(|bytes| snapshot::decode(&bytes));
         let what = match decoded {
             Ok(Ok((point, _))) if point.end_offset == offset => continue,
@@ -200,45 +216,43 @@ fn check_snapshots(report: &mut PartitionReport) {
     }
 }
 
-/// The scan of all segments of a partition.
-struct Segments<'a> {
-    report: &'a mut PartitionReport,
+/// The segments that recovery would leave, by base offset, each with the journal data that it would replay. Raises the
+/// durable end of the report to that of the journals.
+fn recovered_segments<'a>(
+    report: &mut PartitionReport,
     offsets: PartitionOffsets,
-    /// Base offsets, and what the journals carry of each.
-    segments: Vec<(i64, Vec<Patch<'a>>)>,
-    aborted: AbortedCheck,
+    journals: &'a Journals,
+) -> BTreeMap<i64, Vec<Patch<'a>>> {
+    if let DirectoryTopic::Is(topic_id) = report.files.topic_id {
+        let durable = journals.durable_end(topic_id, report.files.partition);
+        report.durable = report.durable.max(durable.offset());
+    }
+    let sealed_before = report.point.map_or(0, |point| point.segment_base);
+    let compacted_before = report.files.offsets.map_or(0, |offsets| offsets.gaps_below);
+    let mut segments = journals.patches(&report.files);
+    segments.retain(|base, _| *base >= sealed_before.max(compacted_before));
+    for base in &report.files.bases {
+        segments.entry(*base).or_default();
+    }
+    // Ignore segments wholly before the log start offset.
+    if let Some((&first, _)) = segments.range(..=offsets.log_start).next_back() {
+        segments.retain(|base, _| *base >= first);
+    }
+    segments
 }
 
-impl<'a> Segments<'a> {
-    fn new(
-        report: &'a mut PartitionReport,
-        offsets: PartitionOffsets,
-        journals: &'a Journals,
-    ) -> Self {
-        let mut patches = match report.files.topic_id {
-            DirectoryTopic::Is(id) => patches_of(report, offsets, journals, id),
-            DirectoryTopic::Unreadable | DirectoryTopic::Nothing => Default::default(),
-        };
-        let mut bases = report.files.bases.clone();
-        bases.extend(patches.keys());
-        bases.sort_unstable();
-        bases.dedup();
-        // Ignore segments wholly before the log start offset.
-        let kept = bases.partition_point(|base| *base <= offsets.log_start);
-        bases.drain(..kept.saturating_sub(1));
-        let segments = bases.into_iter();
-        let segments = segments.map(|base| (base, patches.remove(&base).unwrap_or_default()));
-        Self {
-            segments: segments.collect(),
-            report,
-            offsets,
-            aborted: AbortedCheck::default(),
-        }
-    }
+/// The scan of all segments of a partition.
+struct Segments<'a> {
+    dir: &'a Path,
+    report: &'a mut PartitionReport,
+    offsets: PartitionOffsets,
+    aborted: AbortedCheck,
+    progress: &'a mut dyn FnMut(u64),
+}
 
-    fn check(mut self, progress: &mut dyn FnMut(u64)) -> io::Result<()> {
-        let segments = std::mem::take(&mut self.segments);
-        let bases: Vec<i64> = segments.iter().map(|(base, _)| *base).collect();
+impl Segments<'_> {
+    fn check(mut self, segments: BTreeMap<i64, Vec<Patch<'_>>>) -> io::Result<()> {
+        let bases: Vec<i64> = segments.keys().copied().collect();
         let first = bases.first().copied().unwrap_or(self.offsets.log_start);
         self.report.start_offset = self.offsets.log_start.max(first);
         let mut end = first;
@@ -256,7 +270,7 @@ impl<'a> Segments<'a> {
                 is_sealed: self.is_sealed(base),
                 in_journal: !patches.is_empty(),
             };
-            end = self.check_segment(base, patches, context, progress)?;
+            end = self.check_segment(base, patches, context)?;
             if let Some(point) = self.report.point.filter(|_| context.is_sealed) {
                 self.check_end(context.next_base.unwrap_or(point.segment_base), base);
             }
@@ -282,8 +296,8 @@ impl<'a> Segments<'a> {
 
     fn note_beyond_end(&mut self, bases: &[i64]) {
         for base in bases {
-            let path = directory::segment_path(&self.report.files.dir, *base);
-            let what = "follows an incomplete write; recovery removes it".to_owned();
+            let path = directory::segment_path(self.dir, *base);
+            let what = "follows an incomplete write; recovery removes it";
             self.report.note(&path, None, what, Effect::Harmless);
         }
     }
@@ -296,7 +310,7 @@ impl<'a> Segments<'a> {
         let holes = self.report.segments.last().map(|last| &last.holes);
         let is_reported =
             holes.is_some_and(|holes| holes.iter().any(|hole| hole.next_offset.is_none()));
-        let path = directory::segment_path(&self.report.files.dir, next);
+        let path = directory::segment_path(self.dir, next);
         if let Some(missing) = missing_between(end, next, gaps_below).filter(|_| !is_reported) {
             let what = format!("the log has nothing between offsets {end} and {next}");
             self.report.note(&path, None, what, Effect::Lost(missing));
@@ -313,7 +327,7 @@ impl<'a> Segments<'a> {
         let Some(segment) = self.report.segments.last().filter(is_whole) else {
             return;
         };
-        let [path, index, _] = directory::segment_files(&self.report.files.dir, base);
+        let [path, index, _] = directory::segment_files(self.dir, base);
         let stored = std::fs::read(index).unwrap_or_default();
         let (bytes, rest) = (segment.bytes, segment.end_offset..next_base);
         match segment_end::loss(&stored, base..next_base, bytes, self.offsets) {
@@ -332,9 +346,9 @@ impl<'a> Segments<'a> {
     /// [`Self::check_between`] finds the other missing segments.
     fn note_missing_compacted(&mut self, offsets: Range<i64>) {
         if offsets.end <= self.offsets.gaps_below {
-            let path = directory::segment_path(&self.report.files.dir, offsets.start);
+            let path = directory::segment_path(self.dir, offsets.start);
             self.report
-                .note(&path, None, "is missing".to_owned(), Effect::Lost(offsets));
+                .note(&path, None, "is missing", Effect::Lost(offsets));
         }
     }
 
@@ -350,21 +364,19 @@ impl<'a> Segments<'a> {
     fn check_segment(
         &mut self,
         base: i64,
-        patches: Vec<Patch<'a>>,
+        patches: Vec<Patch<'_>>,
         context: SegmentContext,
-        progress: &mut dyn FnMut(u64),
     ) -> io::Result<i64> {
-        let path = directory::segment_path(&self.report.files.dir, base);
+        let path = directory::segment_path(self.dir, base);
         let bytes = match SegmentBytes::with_patches(&path, patches) {
             Ok(bytes) => bytes,
             Err(error) => {
                 let lost =
                     Effect::Lost(base..context.next_base.unwrap_or(context.durable).max(base));
-                self.report.note(&path, None, error.to_string(), lost);
+                self.report.note(&path, None, error, lost);
                 return Ok(context.next_base.unwrap_or(base));
             }
         };
-        let in_journal = bytes.is_patched();
         let (mut index, index_corrupt) = self.stored_index(base, &bytes);
         let below = context.next_base.unwrap_or(i64::MAX);
         let mut walk = SegmentWalk::new(bytes, base, self.offsets.gaps_below, below);
@@ -376,12 +388,12 @@ impl<'a> Segments<'a> {
             wrong_epoch: None,
             index_corrupt,
             aborted_corrupt: false,
-            in_journal,
+            in_journal: context.in_journal,
         };
-        self.check_batches(&mut walk, (&mut segment, context), &mut index, progress)?;
+        self.check_batches(&mut walk, &mut segment, context, &mut index)?;
         segment.end_offset = walk.next_offset();
         for page in walk.segment().unreadable() {
-            let what = "cannot be read".to_owned();
+            let what = "cannot be read";
             self.report
                 .note(&path, Some(*page), what, Effect::Lost(0..0));
         }
@@ -395,11 +407,11 @@ impl<'a> Segments<'a> {
     fn check_batches(
         &mut self,
         walk: &mut SegmentWalk<'_>,
-        (segment, context): (&mut SegmentReport, SegmentContext),
+        segment: &mut SegmentReport,
+        context: SegmentContext,
         index: &mut IndexCheck,
-        progress: &mut dyn FnMut(u64),
     ) -> io::Result<()> {
-        let path = directory::segment_path(&self.report.files.dir, segment.base_offset);
+        let path = directory::segment_path(self.dir, segment.base_offset);
         let mut epochs = EpochCheck::default();
         loop {
             let expected = walk.next_offset();
@@ -409,7 +421,7 @@ impl<'a> Segments<'a> {
             match piece {
                 Piece::Batch { position, header } => {
                     self.note_gap(expected, header.base_offset);
-                    progress(header.size_bytes() as u64);
+                    (self.progress)(header.size_bytes() as u64);
                     index.note_batch(position, &header);
                     if let Some(recorded) = self.report.epochs_for(header.base_offset) {
                         epochs.note(recorded, &header);
@@ -431,16 +443,14 @@ impl<'a> Segments<'a> {
         }
         segment.wrong_epoch = epochs.finish();
         if let Some(error) = segment.wrong_epoch {
-            self.report
-                .note(&path, None, error.to_string(), Effect::Rebuildable);
+            self.report.note(&path, None, error, Effect::Rebuildable);
         }
         Ok(())
     }
 
     fn note_hole(&mut self, path: &Path, hole: &Hole, context: SegmentContext) {
         let effect = cost_of(hole, context);
-        let bytes = hole.bytes;
-        let reason = &hole.reason;
+        let Hole { bytes, reason, .. } = hole;
         let what = if effect.needs_attention() {
             format!("{bytes} bytes are no valid batch: {reason}")
         } else {
@@ -458,7 +468,7 @@ impl<'a> Segments<'a> {
 
     /// Loads a segment's stored index for comparison, and returns whether it is corrupt.
     fn stored_index(&mut self, base: i64, bytes: &SegmentBytes<'_>) -> (IndexCheck, bool) {
-        let path = directory::index_path(&self.report.files.dir, base);
+        let path = directory::index_path(self.dir, base);
         let stored = std::fs::read(&path).unwrap_or_default();
         if !self.is_sealed(base) {
             let point = self.report.point.filter(|point| point.segment_base == base);
@@ -469,7 +479,7 @@ impl<'a> Segments<'a> {
         if let Some(index) = Index::decode_sealed(&stored, base, bytes.bytes()) {
             return (IndexCheck::new(base, index.entries()), false);
         }
-        let what = "is damaged, or does not end where its segment does".to_owned();
+        let what = "is damaged, or does not end where its segment does";
         self.report.note(&path, None, what, Effect::Rebuildable);
         (IndexCheck::new(base, &[]), true)
     }
@@ -478,28 +488,23 @@ impl<'a> Segments<'a> {
         let Some(position) = index.finish() else {
             return false;
         };
-        let path = directory::index_path(&self.report.files.dir, base);
+        let path = directory::index_path(self.dir, base);
         let what = format!("says something else than byte {position} of the segment");
         self.report.note(&path, None, what, Effect::Rebuildable);
         true
     }
 
     fn check_aborted(&mut self, base: i64, segment_bytes: u64) -> bool {
-        let path = directory::txn_index_path(&self.report.files.dir, base);
+        let path = directory::txn_index_path(self.dir, base);
         let stored = std::fs::read(&path).unwrap_or_default();
         let listed = AbortedIndex::decode(&stored);
-        let whole = stored
-            .len()
-            .is_multiple_of(crate::log::indexes::aborted::ENTRY_BYTES);
+        let whole = stored.len().is_multiple_of(aborted::ENTRY_BYTES);
         let missing = self.aborted.missing_in(listed.as_ref());
         if !self.is_sealed(base) {
             return false;
         }
-        let recorded = self
-            .report
-            .derived
-            .as_ref()
-            .and_then(|files| files.digest_of(base, segment_bytes));
+        let derived = self.report.derived.as_ref();
+        let recorded = derived.and_then(|files| files.digest_of(base, segment_bytes));
         let is_intact = recorded.is_none_or(|digest| digest.matches(Digest::of(&stored)));
         let what = match listed {
             Some(_) if whole && missing == 0 && is_intact => return false,
@@ -511,26 +516,6 @@ impl<'a> Segments<'a> {
         self.report.note(&path, None, what, Effect::Rebuildable);
         true
     }
-}
-
-type Patches<'a> = std::collections::BTreeMap<i64, Vec<Patch<'a>>>;
-
-/// The journal data of a partition that recovery would replay.
-fn patches_of<'a>(
-    report: &mut PartitionReport,
-    offsets: PartitionOffsets,
-    journals: &'a Journals,
-    topic_id: Uuid,
-) -> Patches<'a> {
-    let partition = report.files.partition;
-    let sealed_before = report.point.map_or(0, |point| point.segment_base);
-    let compacted = report.files.offsets.is_ok().then_some(offsets.gaps_below);
-    let complete_before = sealed_before.max(compacted.unwrap_or_default());
-    let durable = journals.durable_end(topic_id, partition).offset();
-    report.durable = report.durable.max(durable);
-    let mut patches = journals.patches(topic_id, partition);
-    patches.retain(|base, _| *base >= complete_before);
-    patches
 }
 
 /// The total size of a partition's segments, for progress reports.

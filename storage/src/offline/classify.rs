@@ -58,8 +58,8 @@ pub(super) fn missing_between(end: i64, next_base: i64, gaps_below: i64) -> Opti
 #[derive(Debug)]
 pub(super) struct IndexCheck {
     base_offset: i64,
+    /// The entries that have not been compared yet, in reverse order.
     entries: Vec<IndexEntry>,
-    next: usize,
     max_timestamp: i64,
     /// A batch was not seen: timestamps cannot be compared any more.
     has_gap: bool,
@@ -70,8 +70,7 @@ impl IndexCheck {
     pub(super) fn new(base_offset: i64, entries: &[IndexEntry]) -> Self {
         Self {
             base_offset,
-            entries: entries.to_vec(),
-            next: 0,
+            entries: entries.iter().rev().copied().collect(),
             max_timestamp: IndexEntry::START.max_timestamp,
             has_gap: false,
             wrong: None,
@@ -79,9 +78,8 @@ impl IndexCheck {
     }
 
     pub(super) fn note_batch(&mut self, position: u64, header: &BatchHeader) {
-        if let Some(entry) = self.entries.get(self.next)
-            && u64::from(entry.position) <= position
-        {
+        let is_reached = |entry: &mut IndexEntry| u64::from(entry.position) <= position;
+        if let Some(entry) = self.entries.pop_if(is_reached) {
             let delta = (header.base_offset - self.base_offset).unsigned_abs();
             let agrees = u64::from(entry.position) == position
                 && u64::from(entry.offset_delta) == delta
@@ -89,23 +87,19 @@ impl IndexCheck {
             if !agrees && self.wrong.is_none() {
                 self.wrong = Some(u64::from(entry.position));
             }
-            self.next += 1;
         }
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
     }
 
     pub(super) fn note_hole(&mut self, range: Range<u64>) {
         self.has_gap = true;
-        while let Some(entry) = self.entries.get(self.next)
-            && u64::from(entry.position) < range.end
-        {
-            self.next += 1;
-        }
+        let is_passed = |entry: &mut IndexEntry| u64::from(entry.position) < range.end;
+        while self.entries.pop_if(is_passed).is_some() {}
     }
 
     /// Returns the first segment position at which the index disagrees with the log.
     pub(super) fn finish(self) -> Option<u64> {
-        let beyond = self.entries.get(self.next);
+        let beyond = self.entries.last();
         self.wrong
             .or_else(|| beyond.map(|entry| u64::from(entry.position)))
     }

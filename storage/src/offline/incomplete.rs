@@ -1,10 +1,11 @@
 //! Marks a replica before a repair drops records, so that it cannot become leader with fewer
 //! records than it had. Shell.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use super::repair::remove_if_there;
 use crate::durable_file::sync_directory;
 use crate::log::repair::incomplete;
 
@@ -14,10 +15,8 @@ const MARKER_TEXT: &str = "`millrace log repair` may have dropped records of thi
 
 /// Durably makes the next startup treat the last shutdown as unclean.
 pub(super) fn forget_clean_shutdown(data_dir: &Path) -> io::Result<()> {
-    match fs::remove_file(data_dir.join(CLEAN_SHUTDOWN_FILE)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => sync_directory(data_dir),
-    }
+    remove_if_there(&data_dir.join(CLEAN_SHUTDOWN_FILE))?;
+    sync_directory(data_dir)
 }
 
 /// Writes the marker of [`incomplete`] durably.

@@ -12,10 +12,12 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::inventory::removed;
+use super::partition_files::PartitionFiles;
 use crate::journal::format::{
     self, COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, FormatError, PAGE_BYTES,
     SUPERBLOCKS_BYTES, Superblock,
 };
+use crate::log::DirectoryTopic;
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::recovery;
 use crate::units::to_usize;
@@ -181,21 +183,12 @@ impl JournalFile {
 
     /// The entries of a corrupt commit, if its headers are still consistent.
     fn held_at(&self, region_offset: u64) -> io::Result<Vec<EntryHeader>> {
-        // An unreadable position counts as having no commit.
-        let Ok(Some(header)) = self.header_at(region_offset) else {
+        let Some(header) = self.header_at(region_offset) else {
             return Ok(Vec::new());
         };
         let bytes = self.read_at(SUPERBLOCKS_BYTES + region_offset, header.bytes)?;
         let entries = format::entries(&bytes, &header).unwrap_or_default();
         Ok(entries.into_iter().map(|(entry, _)| entry).collect())
-    }
-
-    /// A whole commit as it is in the file, without its padding.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(super) fn commit_bytes(&self, commit: &Commit) -> io::Result<Vec<u8>> {
-        self.read_at(commit.position, commit.header.bytes)
     }
 
     fn commit_at(
@@ -204,13 +197,10 @@ impl JournalFile {
         wanted: impl Fn(u64) -> bool,
     ) -> io::Result<Option<Commit>> {
         let position = SUPERBLOCKS_BYTES + region_offset;
-        // An unreadable position counts as having no commit.
-        let Ok(Some(header)) = self.header_at(region_offset) else {
+        let header = self.header_at(region_offset);
+        let Some(header) = header.filter(|header| wanted(header.sequence)) else {
             return Ok(None);
         };
-        if !wanted(header.sequence) {
-            return Ok(None);
-        }
         let bytes = self.read_at(position, header.bytes)?;
         if !header.has_valid_crc(&bytes) {
             return Ok(None);
@@ -222,27 +212,27 @@ impl JournalFile {
             header,
             position: position + bytes.start as u64,
         });
-        let entries = entries.collect();
         Ok(Some(Commit {
             header,
             position,
-            entries,
+            entries: entries.collect(),
         }))
     }
 
     /// The header of a commit that ends inside the region; its checksum may be wrong.
-    fn header_at(&self, region_offset: u64) -> io::Result<Option<CommitHeader>> {
+    fn header_at(&self, region_offset: u64) -> Option<CommitHeader> {
         let mut front = [0; COMMIT_HEADER_BYTES];
-        self.file
-            .read_exact_at(&mut front, SUPERBLOCKS_BYTES + region_offset)?;
+        let position = SUPERBLOCKS_BYTES + region_offset;
+        // An unreadable position counts as having no commit.
+        self.file.read_exact_at(&mut front, position).ok()?;
         let header = CommitHeader::parse(&front, self.superblock.incarnation);
         let inside = |header: &CommitHeader| {
             region_offset + header.padded_bytes() <= self.superblock.region_bytes
         };
-        Ok(header.filter(inside))
+        header.filter(inside)
     }
 
-    fn read_at(&self, position: u64, bytes: u32) -> io::Result<Vec<u8>> {
+    pub(super) fn read_at(&self, position: u64, bytes: u32) -> io::Result<Vec<u8>> {
         let mut read = vec![0; bytes as usize];
         self.file.read_exact_at(&mut read, position)?;
         Ok(read)
@@ -289,9 +279,12 @@ impl Journals {
     }
 
     /// What they carry of one partition, by segment, in the order of replay.
-    pub(super) fn patches(&self, topic_id: Uuid, partition: i32) -> BTreeMap<i64, Vec<Patch<'_>>> {
+    pub(super) fn patches(&self, files: &PartitionFiles) -> BTreeMap<i64, Vec<Patch<'_>>> {
         let mut patches: BTreeMap<i64, Vec<Patch<'_>>> = BTreeMap::new();
-        let appends = self.entries_of(topic_id, partition);
+        let DirectoryTopic::Is(topic_id) = files.topic_id else {
+            return patches;
+        };
+        let appends = self.entries_of(topic_id, files.partition);
         for (journal, entry) in appends.filter(|(_, entry)| !entry.header.is_note()) {
             patches
                 .entry(entry.header.segment_base)

@@ -17,7 +17,7 @@ use super::incomplete;
 use super::journal::{JournalFile, Journals};
 use super::partition_files::{PartitionFiles, partitions_in};
 use super::repair::KEPT_DIR;
-use crate::durable_file::sync_directory;
+use crate::durable_file::{publish, sync_directory};
 use crate::journal::format::{COMMIT_HEADER_BYTES, CommitHeader, PAGE_BYTES, Superblock};
 use crate::journal::new_incarnation;
 use crate::log::DirectoryTopic;
@@ -26,25 +26,25 @@ use crate::units::to_usize;
 
 /// The repair of one corrupt or unreadable journal.
 #[derive(Debug)]
-pub struct JournalRepair {
-    path: PathBuf,
-    /// The number of valid commits; `None` if the journal is unreadable.
-    commits: Option<usize>,
+pub struct JournalRepair<'a> {
+    path: &'a Path,
+    /// `None` if the journal is unreadable.
+    journal: Option<&'a JournalFile>,
 }
 
-impl JournalRepair {
+impl<'a> JournalRepair<'a> {
     /// Returns a repair for each journal that recovery would reject.
     #[must_use]
-    pub fn all(journals: &Journals) -> Vec<Self> {
+    pub fn all(journals: &'a Journals) -> Vec<Self> {
         let unreadable = journals.unreadable.iter().map(|(path, _)| Self {
-            path: path.clone(),
-            commits: None,
+            path,
+            journal: None,
         });
         let with_corruption = journals.journals.iter();
         let with_corruption = with_corruption.filter(|journal| !journal.corruption.is_empty());
         let with_corruption = with_corruption.map(|journal| Self {
-            path: journal.path.clone(),
-            commits: Some(journal.commits.len()),
+            path: &journal.path,
+            journal: Some(journal),
         });
         unreadable.chain(with_corruption).collect()
     }
@@ -54,11 +54,8 @@ impl JournalRepair {
     ///
     /// # Errors
     /// The log directory cannot be read.
-    pub fn affected(&self, data_dir: &Path, journals: &Journals) -> io::Result<Vec<PathBuf>> {
-        let mut found = journals.journals.iter();
-        let mentioned = found
-            .find(|journal| journal.path == self.path)
-            .map(partitions_of);
+    pub fn affected(&self, data_dir: &Path) -> io::Result<Vec<PathBuf>> {
+        let mentioned = self.journal.map(partitions_of);
         let is_affected = |dir: &PathBuf| {
             // An unreadable directory keeps its partition offline anyway.
             let Ok(files) = PartitionFiles::read(dir, None) else {
@@ -83,11 +80,10 @@ impl JournalRepair {
     /// A file cannot be read or written.
     pub fn apply(&self, data_dir: &Path, journals: &Journals, now_ms: i64) -> io::Result<PathBuf> {
         incomplete::forget_clean_shutdown(data_dir)?;
-        for dir in self.affected(data_dir, journals)? {
+        for dir in self.affected(data_dir)? {
             incomplete::mark(&dir)?;
         }
-        let mut found = journals.journals.iter();
-        if let Some(journal) = found.find(|journal| journal.path == self.path)
+        if let Some(journal) = self.journal
             && !journal.commits.is_empty()
         {
             let paths = journals.journals.iter().map(|journal| &journal.path);
@@ -98,16 +94,16 @@ impl JournalRepair {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         let kept = data_dir.join(KEPT_DIR).join(format!("{name}.{now_ms}"));
         std::fs::create_dir_all(data_dir.join(KEPT_DIR))?;
-        std::fs::rename(&self.path, &kept)?;
+        std::fs::rename(self.path, &kept)?;
         sync_directory(data_dir)?;
         Ok(kept)
     }
 }
 
-impl fmt::Display for JournalRepair {
+impl fmt::Display for JournalRepair<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = self.path.display();
-        match self.commits {
+        match self.journal.map(|journal| journal.commits.len()) {
             Some(commits) => write!(
                 f,
                 "put a copy of its {commits} whole commits in the place of {path}"
@@ -134,7 +130,7 @@ fn copy(journal: &JournalFile, to: &Path) -> io::Result<()> {
     let incarnation = new_incarnation();
     let mut region = Vec::new();
     for (sequence, commit) in (1..).zip(&journal.commits) {
-        let bytes = journal.commit_bytes(commit)?;
+        let bytes = journal.read_at(commit.position, commit.header.bytes)?;
         let entries = bytes.get(COMMIT_HEADER_BYTES..).unwrap_or_default();
         let header = CommitHeader {
             incarnation,
@@ -160,10 +156,5 @@ fn copy(journal: &JournalFile, to: &Path) -> io::Result<()> {
     file.write_all(&vec![0; to_usize(PAGE_BYTES)])?;
     file.write_all(&superblock.encode())?;
     file.write_all(&region)?;
-    file.sync_all()?;
-    std::fs::rename(&unfinished, to)?;
-    match to.parent() {
-        Some(dir) => sync_directory(dir),
-        None => Ok(()),
-    }
+    publish(&file, &unfinished, to)
 }

@@ -18,18 +18,18 @@ use protocol::types::Uuid;
 use thiserror::Error;
 
 use super::check::{PartitionReport, SegmentReport};
-use super::finding::Effect;
+use super::finding::{Effect, Finding};
 use super::incomplete;
 use super::journal::Journals;
 use super::rewrite::{final_path, write_index, write_segment, write_small};
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::SegmentWalk;
 use crate::durable_file::{self, sync_directory};
-use crate::log::directory::{self, DAMAGED_FILE};
+use crate::log::directory::{self, DAMAGED_FILE, EPOCHS_FILE, METADATA_FILE, OFFSETS_FILE};
 use crate::log::indexes::aborted;
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::DirectoryTopic;
-use crate::log::partition_offsets::PartitionOffsets;
+use crate::log::partition_offsets::{OffsetsFileError, PartitionOffsets};
 use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 
@@ -204,10 +204,7 @@ impl RepairPlan {
         let from_log = !rewritten.is_empty()
             || ends_early
             || report.files.epochs.is_err()
-            || report
-                .segments
-                .iter()
-                .any(|segment| segment.aborted_corrupt);
+            || has_corrupt_txn_index(report);
         for segment in &report.segments {
             let base = segment.base_offset;
             if rewritten.iter().any(|other| other.base_offset == base) {
@@ -264,7 +261,7 @@ impl RepairPlan {
             }
         }
         if report.files.epochs.is_err() {
-            self.remove(self.dir.join(directory::EPOCHS_FILE));
+            self.remove(self.dir.join(EPOCHS_FILE));
         }
         for finding in &report.findings {
             let is_segment = finding.file.extension().is_some_and(|end| end == "log");
@@ -294,13 +291,9 @@ impl RepairPlan {
         );
         if let (Err(_), Some(derived)) = (&report.files.epochs, &report.derived) {
             let step = RepairStep::WriteEpochs(derived.epochs.clone());
-            self.replace(self.dir.join(directory::EPOCHS_FILE), step);
+            self.replace(self.dir.join(EPOCHS_FILE), step);
         }
-        self.leaves_incomplete |= report.point.is_none()
-            || report
-                .segments
-                .iter()
-                .any(|segment| segment.aborted_corrupt);
+        self.leaves_incomplete |= report.point.is_none() || has_corrupt_txn_index(report);
     }
 
     /// Cancels the removal of a file that a step writes. A resumed repair would remove the new one.
@@ -365,51 +358,37 @@ impl RepairPlan {
         report: &PartitionReport,
         note: &mut String,
     ) -> io::Result<()> {
-        let path = |name: &str| self.dir.join(name);
+        let write_text = |name, text: String| write_small(&self.dir.join(name), text.as_bytes());
         match step {
             RepairStep::Finish => Ok(()),
             RepairStep::Rewrite { base, .. } => {
-                let mut segments = report.segments.iter();
-                let has_wrong_epoch = segments
-                    .any(|segment| segment.base_offset == *base && segment.wrong_epoch.is_some());
+                let segment = report.segment(*base);
+                let has_wrong_epoch = segment.is_some_and(|segment| segment.wrong_epoch.is_some());
                 let epoch_of = |offset| {
                     report
                         .epochs_for(offset)
                         .filter(|_| has_wrong_epoch)?
                         .epoch_of(offset)
                 };
-                write_segment(
-                    &self.dir,
-                    *base,
-                    &mut walk(report, journals, *base)?,
-                    epoch_of,
-                )
+                write_segment(&self.dir, *base, walk(report, journals, *base)?, epoch_of)
             }
             RepairStep::EndAt { offset } => {
                 write_small(&directory::segment_path(&self.dir, *offset), &[])
             }
             RepairStep::RebuildIndex { base } => {
-                let mut bases = report.segments.iter().map(|segment| segment.base_offset);
-                let end = bases
-                    .find(|other| other > base)
-                    .unwrap_or(report.end_offset);
-                write_index(&self.dir, *base, end, &mut walk(report, journals, *base)?)
+                let end = report.base_after(*base).unwrap_or(report.end_offset);
+                write_index(&self.dir, *base, end, walk(report, journals, *base)?)
             }
             RepairStep::Remove { file } => {
                 let name = file.file_name().unwrap_or_default().to_string_lossy();
                 note.push_str(&format!("{NOTE_REMOVE}{name}\n"));
                 Ok(())
             }
-            RepairStep::WriteOffsets(offsets) => {
-                write_small(&path(directory::OFFSETS_FILE), offsets.to_text().as_bytes())
-            }
-            RepairStep::WriteEpochs(epochs) => {
-                write_small(&path(directory::EPOCHS_FILE), epochs.to_text().as_bytes())
-            }
+            RepairStep::WriteOffsets(offsets) => write_text(OFFSETS_FILE, offsets.to_text()),
+            RepairStep::WriteEpochs(epochs) => write_text(EPOCHS_FILE, epochs.to_text()),
             RepairStep::WriteSnapshot { base } => write_first_snapshot(report, *base),
             RepairStep::WriteTopicId(topic_id) => {
-                let text = directory::metadata_text(*topic_id);
-                write_small(&path(directory::METADATA_FILE), text.as_bytes())
+                write_text(METADATA_FILE, directory::metadata_text(*topic_id))
             }
         }
     }
@@ -450,6 +429,11 @@ fn write_first_snapshot(report: &PartitionReport, base: i64) -> io::Result<()> {
     write_small(&directory::snapshot_path(dir, base), &bytes)
 }
 
+fn has_corrupt_txn_index(report: &PartitionReport) -> bool {
+    let mut segments = report.segments.iter();
+    segments.any(|segment| segment.aborted_corrupt)
+}
+
 fn begins_in_tier(report: &PartitionReport, offsets: PartitionOffsets) -> bool {
     offsets.has_remote_before(report.files.bases.first().copied())
 }
@@ -460,27 +444,19 @@ fn walk<'a>(
     journals: &'a Journals,
     base: i64,
 ) -> io::Result<SegmentWalk<'a>> {
-    let mut patches = match report.files.topic_id {
-        DirectoryTopic::Is(id) => journals.patches(id, report.files.partition),
-        DirectoryTopic::Unreadable | DirectoryTopic::Nothing => Default::default(),
+    let files = &report.files;
+    let path = directory::segment_path(&files.dir, base);
+    let bytes = if report.segment(base).is_some_and(|one| one.in_journal) {
+        SegmentBytes::with_journals(&path, base, files, journals)?
+    } else {
+        SegmentBytes::open(&path)?
     };
-    let segment = report.segments.iter().find(|one| one.base_offset == base);
-    let in_journal = segment.is_some_and(|segment| segment.in_journal);
-    let patches = patches.remove(&base).filter(|_| in_journal);
-    let path = directory::segment_path(&report.files.dir, base);
-    let bytes = SegmentBytes::with_patches(&path, patches.unwrap_or_default())?;
-    let mut bases = report.segments.iter().map(|segment| segment.base_offset);
-    let below = bases.find(|other| *other > base).unwrap_or(i64::MAX);
-    let offsets = report.files.offsets.map(|offsets| offsets.gaps_below);
-    Ok(SegmentWalk::new(
-        bytes,
-        base,
-        offsets.unwrap_or(i64::MAX),
-        below,
-    ))
+    let gaps_below = files.offsets.map_or(i64::MAX, |offsets| offsets.gaps_below);
+    let below = report.base_after(base).unwrap_or(i64::MAX);
+    Ok(SegmentWalk::new(bytes, base, gaps_below, below))
 }
 
-fn lost_of(finding: &super::Finding) -> Option<Range<i64>> {
+fn lost_of(finding: &Finding) -> Option<Range<i64>> {
     match &finding.effect {
         Effect::Lost(offsets) => Some(offsets.clone()),
         Effect::Harmless | Effect::Rebuildable | Effect::Offline => None,
@@ -492,7 +468,6 @@ fn offsets_of(
     report: &PartitionReport,
     options: RepairOptions,
 ) -> Result<PartitionOffsets, RepairError> {
-    use crate::log::partition_offsets::OffsetsFileError;
     let has_epochs = report.derived.is_some()
         || (report.files.epochs.as_ref()).is_ok_and(|epochs| epochs.latest().is_some());
     match report.files.offsets {
@@ -532,7 +507,7 @@ fn keep(file: &Path, kept: &Path) -> io::Result<()> {
     }
 }
 
-fn remove_if_there(file: &Path) -> io::Result<()> {
+pub(super) fn remove_if_there(file: &Path) -> io::Result<()> {
     match std::fs::remove_file(file) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         Ok(()) | Err(_) => Ok(()),

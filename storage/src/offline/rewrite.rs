@@ -15,9 +15,7 @@ use crate::recovery::INDEX_INTERVAL_BYTES;
 
 /// The temporary name of a repaired file.
 pub(super) fn repaired(path: &Path) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(REPAIRED_SUFFIX);
-    PathBuf::from(name)
+    directory::with_suffix(path, REPAIRED_SUFFIX)
 }
 
 /// The final name of a repaired file.
@@ -30,7 +28,7 @@ pub(super) fn final_path(repaired: &Path) -> Option<PathBuf> {
 pub(super) fn write_segment(
     dir: &Path,
     base: i64,
-    walk: &mut SegmentWalk<'_>,
+    mut walk: SegmentWalk<'_>,
     epoch_of: impl Fn(i64) -> Option<i32>,
 ) -> io::Result<()> {
     let file = File::create(repaired(&directory::segment_path(dir, base)))?;
@@ -52,7 +50,7 @@ pub(super) fn write_index(
     dir: &Path,
     base: i64,
     end_offset: i64,
-    walk: &mut SegmentWalk<'_>,
+    mut walk: SegmentWalk<'_>,
 ) -> io::Result<()> {
     let mut index = Index::default();
     while let Some(piece) = walk.next_piece()? {

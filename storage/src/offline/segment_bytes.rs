@@ -13,7 +13,6 @@ use std::path::Path;
 use super::journal::{Journals, Patch};
 use super::partition_files::PartitionFiles;
 use crate::journal::format::PAGE_BYTES;
-use crate::log::partition_dir::DirectoryTopic;
 use crate::units::to_usize;
 
 /// A segment file with the journals' data overlaid.
@@ -45,10 +44,7 @@ impl<'a> SegmentBytes<'a> {
         partition: &PartitionFiles,
         journals: &'a Journals,
     ) -> io::Result<Self> {
-        let DirectoryTopic::Is(topic_id) = partition.topic_id else {
-            return Self::open(path);
-        };
-        let mut patches = journals.patches(topic_id, partition.partition);
+        let mut patches = journals.patches(partition);
         Self::with_patches(path, patches.remove(&base_offset).unwrap_or_default())
     }
 
@@ -75,12 +71,6 @@ impl<'a> SegmentBytes<'a> {
     pub fn bytes(&self) -> u64 {
         let patched = self.patches.iter().map(|patch| patch.end());
         patched.fold(self.file_bytes, u64::max)
-    }
-
-    /// A journal carries a part of it.
-    #[must_use]
-    pub fn is_patched(&self) -> bool {
-        !self.patches.is_empty()
     }
 
     /// Pages of the file that could not be read so far.

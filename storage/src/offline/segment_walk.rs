@@ -70,12 +70,10 @@ impl<'a> SegmentWalk<'a> {
         let mut needed = BATCH_HEADER_BYTES;
         loop {
             let position = self.scan.position();
-            let end = self.end;
             self.load(position, needed)?;
             let window = self.window.get(to_usize(position - self.window_start)..);
             let before = self.scan;
-            let found = self.scan.step(window.unwrap_or_default(), end);
-            match found {
+            match self.scan.step(window.unwrap_or_default(), self.end) {
                 Found::Batch(header) if self.is_too_high(before.next_offset(), &header)? => {
                     self.scan = before;
                     let (expected, got) = (before.next_offset(), header.base_offset);
@@ -96,13 +94,11 @@ impl<'a> SegmentWalk<'a> {
         if header.base_offset == expected {
             return Ok(false);
         }
-        let position = self.scan.position();
-        let next =
-            BatchHeader::parse(&self.bytes_of(position..position + BATCH_HEADER_BYTES as u64)?);
+        let next = self.header_at(self.scan.position())?;
         let lowest_end = expected.saturating_add(i64::from(header.last_offset_delta) + 1);
         let overlaps =
             |next: BatchHeader| (lowest_end..header.next_offset()).contains(&next.base_offset);
-        Ok(header.last_offset() >= self.offsets_below || next.is_ok_and(overlaps))
+        Ok(header.last_offset() >= self.offsets_below || next.is_some_and(overlaps))
     }
 
     /// The bytes of a piece.
@@ -145,14 +141,20 @@ impl<'a> SegmentWalk<'a> {
         Ok(())
     }
 
+    /// The batch header that begins here, if there is one. Its batch is not verified.
+    fn header_at(&mut self, position: u64) -> io::Result<Option<BatchHeader>> {
+        self.load(position, BATCH_HEADER_BYTES)?;
+        let front = self.window.get(to_usize(position - self.window_start)..);
+        Ok(BatchHeader::parse(front.unwrap_or_default()).ok())
+    }
+
     fn hole(&mut self, position: u64, reason: EndReason) -> io::Result<Piece> {
         let first_offset = self.scan.next_offset();
         let behind = self.next_valid_batch(position)?;
         let end = behind.map_or(self.end, |(position, _)| position);
         match behind {
             Some((position, header)) => {
-                let gaps_below = self.gaps_below;
-                self.scan = TailScan::new(position, header.base_offset, gaps_below);
+                self.scan = TailScan::new(position, header.base_offset, self.gaps_below);
             }
             None => self.is_over = true,
         }
@@ -167,9 +169,7 @@ impl<'a> SegmentWalk<'a> {
 
     /// Finds the first valid batch after a corrupt position.
     fn next_valid_batch(&mut self, position: u64) -> io::Result<Option<(u64, BatchHeader)>> {
-        self.load(position, BATCH_HEADER_BYTES)?;
-        let front = self.window.get(to_usize(position - self.window_start)..);
-        if let Ok(header) = BatchHeader::parse(front.unwrap_or_default()) {
+        if let Some(header) = self.header_at(position)? {
             let behind = position + header.size_bytes() as u64;
             if let Some(header) = self.batch_at(behind)? {
                 return Ok(Some((behind, header)));
@@ -198,9 +198,7 @@ impl<'a> SegmentWalk<'a> {
         if position + BATCH_HEADER_BYTES as u64 > self.end {
             return Ok(None);
         }
-        self.load(position, BATCH_HEADER_BYTES)?;
-        let front = &self.window[to_usize(position - self.window_start)..];
-        let Ok(header) = BatchHeader::parse(front) else {
+        let Some(header) = self.header_at(position)? else {
             return Ok(None);
         };
         let follows = header.base_offset > self.scan.next_offset()

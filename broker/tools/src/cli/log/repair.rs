@@ -100,7 +100,7 @@ impl Repairer {
         let mut repaired = false;
         for repair in JournalRepair::all(journals) {
             self.steps += 1;
-            for dir in repair.affected(data_dir, journals)? {
+            for dir in repair.affected(data_dir)? {
                 let name = dir.file_name().unwrap_or_default().to_string_lossy();
                 output.row(&self.marking_step(&name))?;
             }
