@@ -17,6 +17,7 @@ use super::output::{Output, OutputDir};
 use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
+use crate::journal::new_incarnation;
 use crate::log::indexes::aborted::{AbortedTransaction, Digest};
 use crate::log::producer_state::transactions::TransactionEnd;
 use crate::log::reading::batch_rules::OffsetOrder;
@@ -233,7 +234,8 @@ impl Cleaner<'_> {
         let records_max = (end_offset - first_dirty).unsigned_abs();
         let bytes = limits.key_bytes_max;
         let load_factor = limits.key_load_factor;
-        let mut keys = KeyMap::new(bytes, load_factor, records_max, random_seed());
+        let random_seed = [new_incarnation(), new_incarnation()];
+        let mut keys = KeyMap::new(bytes, load_factor, records_max, random_seed);
         let is_dirty = |segment: &&Candidate| segment.end_offset > first_dirty;
         let dirty = job.segments.iter().filter(is_dirty);
         let begin = dirty.clone().next().map_or(0, |first| first.base_offset);
@@ -287,42 +289,29 @@ impl Cleaner<'_> {
         let dir = &self.job.dir;
         let limits = &self.job.limits;
         let base_offset = segments[0].base_offset;
-        let interval = limits.index_interval_bytes;
-        let mut output = Output::create(self.ring, self.pool, dir, base_offset, interval).await?;
-        let mut bases = Vec::new();
-        let mut end_offset = base_offset;
+        let mut output = Output::create(self.ring, self.pool, self.job, base_offset).await?;
+        let mut copied = 0;
         for segment in segments {
             let parts = remains.parts_of(segment);
             let so_far = OutputSegment {
                 base_offset,
                 bytes: output.bytes(),
             };
-            if !bases.is_empty() && !so_far.takes(segment, parts.bytes, limits) {
+            if copied > 0 && !so_far.takes(segment, parts.bytes, limits) {
                 break;
             }
             self.copy_parts(segment, &parts, rules, transactions, &mut output)
                 .await?;
-            bases.push(segment.base_offset);
-            end_offset = segment.end_offset;
+            copied += 1;
         }
-        let bytes = output.bytes();
-        let max_timestamp = output.max_timestamp();
-        let aborted = output.aborted_digest();
-        output.finish(end_offset).await?;
+        let group = output.finish(&segments[..copied]).await?;
         // The retention of records without a timestamp counts from this time, so compaction must not renew it. The call
         // blocks its thread while the disk hangs, so a shard must not make it.
-        let times = bases.iter().map(|base| self.job.modified_ms[base]);
+        let times = group.bases.iter().map(|base| self.job.modified_ms[base]);
         let file = directory::cleaned(&directory::segment_path(&dir.path, base_offset));
         let _locked = dir.lock(self.ring).await?;
         self.ring.set_modified_ms(&file, times.fold(0, i64::max))?;
-        Ok(CleanedGroup {
-            bases,
-            truncations: self.job.truncations,
-            end_offset,
-            bytes,
-            max_timestamp,
-            aborted,
-        })
+        Ok(group)
     }
 
     async fn copy_parts(
@@ -331,7 +320,7 @@ impl Cleaner<'_> {
         parts: &Parts,
         rules: &RetainRules<'_>,
         transactions: &mut CleanedTransactions,
-        output: &mut Output,
+        output: &mut Output<'_>,
     ) -> Result<(), CleanError> {
         self.round.bytes_before += segment.bytes;
         self.round.records_before += parts.records_gone;
@@ -341,19 +330,13 @@ impl Cleaner<'_> {
             while scan.position() < part.end
                 && let Some((header, batch)) = scan.next().await?
             {
-                let begin = output.buffer().len();
-                write_retained(
-                    self.job,
-                    rules,
-                    transactions,
-                    &header,
-                    batch,
-                    output.buffer(),
-                )?;
+                let out = output.buffer();
+                let begin = out.len();
+                write_retained(self.job, rules, transactions, &header, batch, out)?;
                 self.round.records_before += u64::from(header.records_count.unsigned_abs());
-                let written = output.buffer().len() - begin;
+                let written = out.len() - begin;
                 if written > 0 {
-                    let header = BatchHeader::parse(&output.buffer()[begin..])?;
+                    let header = BatchHeader::parse(&out[begin..])?;
                     self.round.bytes_after += written as u64;
                     self.round.records_after += u64::from(header.records_count.unsigned_abs());
                     output.appended(&header).await?;
@@ -440,11 +423,4 @@ fn write_retained(
             delete_horizon,
         } => write_compacted(header, &records, delete_horizon, out),
     }
-}
-
-fn random_seed() -> [u64; 2] {
-    [
-        crate::journal::new_incarnation(),
-        crate::journal::new_incarnation(),
-    ]
 }

@@ -4,9 +4,9 @@
 //! Keys are identified by a keyed 128-bit hash. Without the seed a collision cannot be constructed,
 //! and an accidental one is negligible.
 
-use std::hash::Hasher as _;
+use siphasher::sip128::SipHasher13;
 
-use siphasher::sip128::{Hasher128 as _, SipHasher13};
+use crate::units::to_usize;
 
 /// What one key takes.
 pub const ENTRY_BYTES: usize = size_of::<Slot>();
@@ -40,8 +40,7 @@ impl KeyMap {
     #[must_use]
     pub fn new(bytes: usize, load_factor: f64, keys_wanted: u64, seed: [u64; 2]) -> Self {
         let load_factor = load_factor.clamp(0.1, 0.95);
-        let wanted = usize::try_from(keys_wanted).unwrap_or(usize::MAX);
-        let slots_wanted = scaled(wanted, 1.0 / load_factor).saturating_add(2);
+        let slots_wanted = scaled(to_usize(keys_wanted), 1.0 / load_factor).saturating_add(2);
         let slots_count = (bytes / ENTRY_BYTES).min(slots_wanted).max(2);
         Self {
             slots: vec![FREE; slots_count],
@@ -98,17 +97,14 @@ impl KeyMap {
     }
 
     fn hash(&self, key: &[u8]) -> [u64; 2] {
-        let mut hasher = SipHasher13::new_with_keys(self.seed[0], self.seed[1]);
-        hasher.write(key);
-        let hash = hasher.finish128();
+        let hash = SipHasher13::new_with_keys(self.seed[0], self.seed[1]).hash(key);
         [hash.h1, hash.h2]
     }
 
     /// The slot of a key, or the free one where it would go.
     fn find(&self, hash: [u64; 2]) -> usize {
         let slots_count = self.slots.len();
-        // The remainder is below the number of slots.
-        let mut at = usize::try_from(hash[0] % slots_count as u64).unwrap_or(0);
+        let mut at = to_usize(hash[0]) % slots_count;
         loop {
             let slot = &self.slots[at];
             if slot.offset < 0 || slot.hash == hash {

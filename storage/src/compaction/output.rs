@@ -8,11 +8,14 @@ use std::sync::Arc;
 use protocol::records::BatchHeader;
 use protocol::types::Uuid;
 
+use super::clean::{CleanJob, CleanedGroup};
+use super::plan::Candidate;
 use crate::disk_account::DiskAccount;
 use crate::log::directory;
-use crate::log::indexes::aborted::{AbortedIndex, AbortedTransaction, Digest};
+use crate::log::indexes::aborted::{AbortedIndex, AbortedTransaction};
 use crate::log::indexes::index::{BatchLocation, Index};
 use crate::log::partition_dir::topic_of;
+use crate::log::writing::disk::write_at;
 use crate::store::{DirectoryGuard, DirectoryLocks};
 use crate::units::{page_ceil, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
@@ -66,12 +69,11 @@ impl OutputDir {
     }
 }
 
-pub(super) struct Output {
-    ring: Ring,
-    pool: ExtentPool,
-    dir: OutputDir,
+pub(super) struct Output<'a> {
+    ring: &'a Ring,
+    pool: &'a ExtentPool,
+    job: &'a CleanJob,
     base_offset: i64,
-    index_interval_bytes: u64,
     file: File,
     index: Index,
     aborted: AbortedIndex,
@@ -83,22 +85,20 @@ pub(super) struct Output {
     writing: Option<Task<io::Result<()>>>,
 }
 
-impl Output {
+impl<'a> Output<'a> {
     pub(super) async fn create(
-        ring: &Ring,
-        pool: &ExtentPool,
-        dir: &OutputDir,
+        ring: &'a Ring,
+        pool: &'a ExtentPool,
+        job: &'a CleanJob,
         base_offset: i64,
-        index_interval_bytes: u64,
     ) -> io::Result<Self> {
-        let path = directory::cleaned(&directory::segment_path(&dir.path, base_offset));
+        let path = directory::cleaned(&directory::segment_path(&job.dir.path, base_offset));
         Ok(Self {
-            file: dir.create_file(ring, &path, true).await?,
-            ring: ring.clone(),
-            pool: pool.clone(),
-            dir: dir.clone(),
+            file: job.dir.create_file(ring, &path, true).await?,
+            ring,
+            pool,
+            job,
             base_offset,
-            index_interval_bytes,
             index: Index::default(),
             aborted: AbortedIndex::default(),
             pending: Vec::with_capacity(2 * WRITE_BYTES),
@@ -111,14 +111,6 @@ impl Output {
         self.written + self.pending.len() as u64
     }
 
-    pub(super) fn max_timestamp(&self) -> Option<i64> {
-        self.index.max_timestamp()
-    }
-
-    pub(super) fn aborted_digest(&self) -> Digest {
-        self.aborted.digest()
-    }
-
     /// Where a batch is to be appended.
     pub(super) fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.pending
@@ -126,16 +118,12 @@ impl Output {
 
     /// Notes the batch that was appended to the buffer.
     pub(super) async fn appended(&mut self, header: &BatchHeader) -> io::Result<()> {
-        let bytes = header.size_bytes() as u64;
-        let location = BatchLocation {
-            offset_delta: (header.base_offset - self.base_offset).unsigned_abs(),
-            position: self.bytes() - bytes,
-            bytes,
-            max_timestamp: header.max_timestamp,
-        };
-        self.index.note(location, self.index_interval_bytes);
+        let position = self.bytes() - header.size_bytes() as u64;
+        let location = BatchLocation::of(header, self.base_offset, position);
+        self.index
+            .note(location, self.job.limits.index_interval_bytes);
         if self.pending.len() >= WRITE_BYTES {
-            self.dir.check_space(&self.ring)?;
+            self.job.dir.check_space(self.ring)?;
             let whole = self.pending.len() / PAGE_BYTES * PAGE_BYTES;
             self.write(whole).await?;
         }
@@ -149,8 +137,9 @@ impl Output {
         }
     }
 
-    /// Makes all three files durable. `end_offset` is the end of the replaced segments.
-    pub(super) async fn finish(mut self, end_offset: i64) -> io::Result<()> {
+    /// Makes all three files durable. They replace the segments of `group`, which is not empty.
+    pub(super) async fn finish(mut self, group: &[Candidate]) -> io::Result<CleanedGroup> {
+        let end_offset = group[group.len() - 1].end_offset;
         let bytes = self.bytes();
         self.write(self.pending.len()).await?;
         self.finish_write().await?;
@@ -158,10 +147,18 @@ impl Output {
         self.ring.sync_all(&self.file).await?;
         let mut index = self.index.encode_from(0, self.base_offset);
         index.extend(self.index.encode_end(end_offset, self.base_offset));
-        let path = directory::index_path(&self.dir.path, self.base_offset);
+        let path = directory::index_path(&self.job.dir.path, self.base_offset);
         self.small(&path, &index).await?;
-        let path = directory::txn_index_path(&self.dir.path, self.base_offset);
-        self.small(&path, &self.aborted.encode_from(0)).await
+        let path = directory::txn_index_path(&self.job.dir.path, self.base_offset);
+        self.small(&path, &self.aborted.encode_from(0)).await?;
+        Ok(CleanedGroup {
+            bases: group.iter().map(|segment| segment.base_offset).collect(),
+            truncations: self.job.truncations,
+            end_offset,
+            bytes,
+            max_timestamp: self.index.max_timestamp(),
+            aborted: self.aborted.digest(),
+        })
     }
 
     async fn write(&mut self, bytes: usize) -> io::Result<()> {
@@ -182,7 +179,7 @@ impl Output {
             ring.write_at(&file, slices, position, WriteSync::None)
                 .await
         };
-        self.writing = Some(tasks::start(&self.ring, write).await);
+        self.writing = Some(tasks::start(self.ring, write).await);
         self.written += bytes as u64;
         self.pending.drain(..bytes);
         Ok(())
@@ -198,14 +195,8 @@ impl Output {
 
     async fn small(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let path = directory::cleaned(path);
-        let file = self.dir.create_file(&self.ring, &path, false).await?;
-        if !bytes.is_empty() {
-            let mut block = self.pool.allocate(bytes.len());
-            let _all = block.append(bytes);
-            self.ring
-                .write_at(&file, vec![block.freeze()], 0, WriteSync::None)
-                .await?;
-        }
+        let file = self.job.dir.create_file(self.ring, &path, false).await?;
+        write_at(self.ring, self.pool, &file, bytes, 0).await?;
         self.ring.sync_all(&file).await
     }
 }

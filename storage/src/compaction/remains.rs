@@ -4,6 +4,7 @@
 //! The scan that builds the offset map records the position of each batch, merging several into one
 //! span if there are very many. Each retained offset is then marked.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use protocol::records::BatchHeader;
@@ -22,9 +23,8 @@ struct Span {
     stays: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct SegmentSpans {
-    base_offset: i64,
     spans: Vec<Span>,
     /// The end of the recorded batches.
     end_position: u64,
@@ -33,7 +33,8 @@ struct SegmentSpans {
 /// The spans of the dirty segments, and whether each has retained records.
 #[derive(Debug)]
 pub struct Remains {
-    segments: Vec<SegmentSpans>,
+    /// The segments by base offset.
+    segments: BTreeMap<i64, SegmentSpans>,
     span_bytes: u64,
 }
 
@@ -52,24 +53,14 @@ impl Remains {
     #[must_use]
     pub fn new(dirty_bytes: u64) -> Self {
         Self {
-            segments: Vec::new(),
+            segments: BTreeMap::new(),
             span_bytes: dirty_bytes / SPANS_MAX,
         }
     }
 
     /// Records the next batch. With `stays`, it is read again regardless of its keys.
     pub fn note(&mut self, segment_base: i64, position: u64, header: &BatchHeader, stays: bool) {
-        let is_same = |last: &SegmentSpans| last.base_offset == segment_base;
-        if !self.segments.last().is_some_and(is_same) {
-            self.segments.push(SegmentSpans {
-                base_offset: segment_base,
-                spans: Vec::new(),
-                end_position: position,
-            });
-        }
-        let Some(segment) = self.segments.last_mut() else {
-            return;
-        };
+        let segment = self.segments.entry(segment_base).or_default();
         segment.end_position = position + header.size_bytes() as u64;
         let records_count = header.records_count.unsigned_abs();
         match segment.spans.last_mut() {
@@ -88,9 +79,7 @@ impl Remains {
 
     /// Marks the batch that contains `offset` as retained, if it was recorded.
     pub fn mark(&mut self, offset: i64) {
-        let behind = |segment: &SegmentSpans| segment.base_offset <= offset;
-        let segment = self.segments.partition_point(behind).checked_sub(1);
-        let Some(segment) = segment.map(|at| &mut self.segments[at]) else {
+        let Some((_, segment)) = self.segments.range_mut(..=offset).next_back() else {
             return;
         };
         let behind = |span: &Span| span.base_offset <= offset;
@@ -103,10 +92,7 @@ impl Remains {
     #[must_use]
     pub fn parts_of(&self, segment: &Candidate) -> Parts {
         let mut parts = Parts::default();
-        let found = self
-            .segments
-            .binary_search_by_key(&segment.base_offset, |noted| noted.base_offset);
-        let Ok(noted) = found.map(|at| &self.segments[at]) else {
+        let Some(noted) = self.segments.get(&segment.base_offset) else {
             parts.add(0..segment.bytes);
             return parts;
         };
