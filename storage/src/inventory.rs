@@ -185,19 +185,11 @@ impl Inventory {
 
     /// The listed partitions, in the order of their ids.
     pub(crate) fn ids(&self) -> impl Iterator<Item = LogId> {
-        self.listed.iter().map(
-            |(
-                PartitionId {
-                    topic_id,
-                    index: partition,
-                },
-                topic,
-            )| LogId {
-                topic_id: *topic_id,
-                topic: Arc::clone(topic),
-                partition: *partition,
-            },
-        )
+        self.listed.iter().map(|(id, topic)| LogId {
+            topic_id: id.topic_id,
+            topic: Arc::clone(topic),
+            partition: id.index,
+        })
     }
 
     /// Encodes the inventory as a file.

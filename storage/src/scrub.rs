@@ -29,7 +29,7 @@ pub struct ScrubJob {
     pub(crate) scheduler: Arc<DiskScheduler>,
     pub base_offset: i64,
     pub(crate) end_offset: i64,
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// How many times the log's segments had been replaced when the job was created.
     pub(crate) swaps: u64,
     pub(crate) gaps_below: i64,
@@ -50,14 +50,6 @@ pub enum ScrubResult {
         position: u64,
         error: io::Error,
     },
-}
-
-impl ScrubJob {
-    /// Bytes of the segment.
-    #[must_use]
-    pub fn bytes(&self) -> u64 {
-        self.bytes
-    }
 }
 
 /// Why a file does not have the batches of a [`ScrubJob`].
@@ -143,18 +135,14 @@ fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
             Ok(holes) if !holes.is_empty() => ScrubResult::Corrupt(holes),
             Ok(_) | Err(_) => ScrubResult::Unreadable { position, error },
         },
-        ScanError::Corrupt { .. } => locate_corruption(job, position),
+        ScanError::Corrupt { .. } => match holes_of(job) {
+            Ok(holes) => ScrubResult::Corrupt(holes),
+            Err(error) => ScrubResult::Unreadable { position, error },
+        },
     }
 }
 
 /// Locates every corrupt range of a segment. This is rare, so it may be slow.
-fn locate_corruption(job: &ScrubJob, position: u64) -> ScrubResult {
-    match holes_of(job) {
-        Ok(holes) => ScrubResult::Corrupt(holes),
-        Err(error) => ScrubResult::Unreadable { position, error },
-    }
-}
-
 fn holes_of(job: &ScrubJob) -> io::Result<Vec<Hole>> {
     let bytes = SegmentBytes::open(&job.path)?;
     let file_bytes = bytes.bytes();

@@ -74,7 +74,7 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
     for base in bases {
         if let Some((job, found)) = scan_unchanged(shard, scrubber, log, base).await {
             totals.segments += 1;
-            totals.bytes += job.bytes();
+            totals.bytes += job.bytes;
             record(log, &job, found, totals);
         }
     }

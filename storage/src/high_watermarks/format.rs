@@ -51,22 +51,16 @@ impl Checkpoint {
 
     /// The partition's line, with its line feed.
     #[must_use]
-    pub fn to_line(
-        &self,
-        PartitionId {
-            topic_id,
-            index: partition,
-        }: PartitionId,
-    ) -> String {
+    pub fn to_line(&self, id: PartitionId) -> String {
+        let PartitionId { topic_id, index } = id;
         let Committed {
             leader_epoch,
             high_watermark,
         } = self.committed;
         let purge_offset = self.purge_offset.unwrap_or(-1);
         let sequence = self.sequence;
-        let fields = format!(
-            "{topic_id} {partition} {high_watermark} {leader_epoch} {purge_offset} {sequence}"
-        );
+        let fields =
+            format!("{topic_id} {index} {high_watermark} {leader_epoch} {purge_offset} {sequence}");
         let crc = crc32c::crc32c(fields.as_bytes());
         format!("{fields} {crc:08x}\n")
     }
@@ -93,13 +87,7 @@ impl Checkpoint {
             purge_offset: (purge_offset >= 0).then_some(purge_offset),
             sequence,
         };
-        Some((
-            PartitionId {
-                topic_id,
-                index: partition,
-            },
-            checkpoint,
-        ))
+        Some((PartitionId::new(topic_id, partition), checkpoint))
     }
 }
 

@@ -70,13 +70,7 @@ pub async fn write(store: &Store, lines: &str) -> io::Result<()> {
     let name = format!("{PREFIX}{}", store.options.shard);
     let unfinished = data_dir.join(format!("{name}.tmp"));
     let path = data_dir.join(name);
-    write_file_over(
-        &store.ring,
-        &store.pool,
-        &unfinished,
-        &path,
-        lines.as_bytes(),
-    )
-    .await?;
+    let bytes = lines.as_bytes();
+    write_file_over(&store.ring, &store.pool, &unfinished, &path, bytes).await?;
     store.ring.sync_dir(data_dir).await
 }

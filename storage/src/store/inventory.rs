@@ -56,6 +56,12 @@ impl ShardInventory {
         }
     }
 
+    /// The partition as recovery found it, even if it has been deleted since.
+    fn at_startup(&self, id: PartitionId) -> Option<&ListedPartition> {
+        let at = self.found.binary_search_by_key(&id, |listed| listed.id);
+        Some(&self.found[at.ok()?])
+    }
+
     fn add_waiting(&self, id: &LogId, line: &str) {
         let mut waiting = self.waiting.borrow_mut();
         let lines = waiting.entry(id.partition_id()).or_default();
@@ -148,9 +154,7 @@ impl Store {
     }
 
     fn found(&self, id: &LogId) -> Option<&ListedPartition> {
-        let found = &self.inventory.found;
-        let at = found.binary_search_by_key(&id.partition_id(), |listed| listed.id);
-        let listed = &found[at.ok()?];
+        let listed = self.inventory.at_startup(id.partition_id())?;
         (!self.inventory.deleted.borrow().contains(&listed.id)).then_some(listed)
     }
 
@@ -190,12 +194,8 @@ impl Store {
         let _writing = inventory.writing.acquire().await;
         let path = shard_path(&self.options.data_dir, self.options.shard);
         let file = self.ring.read_file(&path)?;
-        let is_in_other_file = |id| {
-            let found = inventory
-                .found
-                .binary_search_by_key(&id, |listed| listed.id);
-            found.is_ok() || inventory.adopted.borrow().contains(&id)
-        };
+        let is_in_other_file =
+            |id| inventory.at_startup(id).is_some() || inventory.adopted.borrow().contains(&id);
         let (file, mut compacted) = (String::from_utf8_lossy(&file), CompactedFile::default());
         for (number, line) in (1..).zip(file.split_inclusive('\n')) {
             if compacted.add(line, is_in_other_file).is_none() {

@@ -156,7 +156,7 @@ fn a_segment_that_was_truncated_is_corrupt_at_its_end() {
             panic!("{found:?}");
         };
         assert_eq!((holes[0].position, holes[0].first_offset), (size, 10));
-        assert_eq!(holes[0].bytes, job.bytes() - size);
+        assert_eq!(holes[0].bytes, job.bytes - size);
         store.close().await.unwrap();
     });
 }

@@ -259,7 +259,7 @@ impl Move {
         }
         let copy = self.copy_of(&segment, pace);
         // An empty segment may have no file yet.
-        if job.bytes() > 0 || ring.exists(&segment) {
+        if job.bytes > 0 || ring.exists(&segment) {
             copy.copy_segment(&job).await?;
         } else {
             ring.unlink_if_there(&copy.to).await?;
