@@ -13,7 +13,7 @@ mod prewrite;
 pub mod space;
 pub(crate) mod staging;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::ops::Range;
@@ -26,7 +26,6 @@ use self::prewrite::Prewriter;
 pub(crate) use self::prewrite::WRITE_BYTES_MAX as PREWRITE_BYTES_MAX;
 use self::space::{GROWTH_MAX, JournalSpace};
 use self::staging::Staging;
-use crate::disk_account::Reservation;
 use crate::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
@@ -70,13 +69,7 @@ pub(crate) struct AllocatedCommit {
     slices: Vec<ExtentSlice>,
     /// The byte offset in the region.
     region_offset: u64,
-    bytes: u64,
-}
-
-impl AllocatedCommit {
-    pub(crate) fn bytes(&self) -> u64 {
-        self.bytes
-    }
+    pub(crate) bytes: u64,
 }
 
 /// An open journal file and its write position.
@@ -173,9 +166,8 @@ impl Journal {
         Ok(journal)
     }
 
-    /// Memory for the next commit.
-    pub(crate) fn staging(&self) -> Staging {
-        Staging::new(&self.pool, self.space.borrow().commit_bytes_max())
+    pub(crate) fn space(&self) -> Ref<'_, JournalSpace> {
+        self.space.borrow()
     }
 
     /// Assigns a commit its sequence and position.
@@ -238,79 +230,24 @@ impl Journal {
         Ok(())
     }
 
-    /// Whether entries of `pending` bytes are guaranteed to fit.
-    pub(crate) fn fits(&self, pending: u64) -> bool {
-        self.space.borrow().fits(pending)
-    }
-
-    /// The most room that an append waits for, so that an empty journal always has enough.
-    pub(crate) fn admitted_bytes_max(&self) -> u64 {
-        self.space.borrow().lap_bytes() / 4
-    }
-
-    /// Whether so many logs may have notes instead of recovery points.
-    pub(crate) fn takes_notes(&self, logs: usize) -> bool {
-        self.space.borrow().takes_notes(logs)
-    }
-
-    /// How many bytes each of `logs` logs may have beyond its recovery point.
-    pub(crate) fn unsaved_bytes_max(&self, logs: usize) -> u64 {
-        self.space.borrow().unsaved_bytes_max(logs)
-    }
-
-    /// Grows the file if the last checkpoint found many logs with little data each, to allow up to
-    /// `most` live bytes. The space is a tenth of what as many segments preallocate.
+    /// Lengthens the file and its laps.
     ///
     /// # Errors
     /// There is not enough space. The journal is unchanged.
-    pub(crate) async fn grow_for(
-        &self,
-        logs: usize,
-        most: u64,
-        reserve: impl FnOnce(u64) -> Option<Reservation>,
-    ) -> io::Result<()> {
-        let before = self.space.borrow().lap_bytes();
-        let wanted = self.space.borrow().wanted_lap_bytes(logs, 2 * most);
-        let Some(wanted) = wanted else {
-            return Ok(());
-        };
-        let _reservation = reserve(wanted - before).ok_or(io::ErrorKind::StorageFull)?;
+    pub(crate) async fn grow_to(&self, lap_bytes: u64) -> io::Result<()> {
+        let before = self.space().lap_bytes();
         let end = SUPERBLOCKS_BYTES + before;
-        if let Err(error) = self.extend_file(end, wanted - before).await {
+        if let Err(error) = self.extend_file(end, lap_bytes - before).await {
             self.ring.truncate(&self.file, end).await?; // undo a partial allocation
             return Err(error);
         }
-        tracing::info!(
-            "grew the journal to {} MiB for {logs} partitions",
-            wanted >> 20
-        );
-        self.space.borrow_mut().lengthen(wanted);
+        self.space.borrow_mut().lengthen(lap_bytes);
         Ok(())
-    }
-
-    pub(crate) fn would_grow_for(&self, logs: usize, most: u64) -> bool {
-        self.space
-            .borrow()
-            .wanted_lap_bytes(logs, 2 * most)
-            .is_some()
     }
 
     async fn extend_file(&self, end: u64, bytes: u64) -> io::Result<()> {
         self.ring.allocate(&self.file, end, bytes).await?;
         self.ring.sync_all(&self.file).await
-    }
-
-    pub(crate) fn wants_checkpoint(&self) -> bool {
-        self.space.borrow().wants_checkpoint()
-    }
-
-    /// The live bytes at which a checkpoint begins.
-    pub(crate) fn live_bytes_at_checkpoint(&self) -> u64 {
-        self.space.borrow().lap_bytes() / 2
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.space.borrow().live_bytes() == 0
     }
 
     /// The size and the write of the next zeros ahead of the head, if any are wanted. Commits may wait for that write.

@@ -182,7 +182,16 @@ impl JournalSpace {
     /// Whether it is time to write the segments out and to release what they cover.
     #[must_use]
     pub fn wants_checkpoint(&self) -> bool {
-        self.live_bytes() >= self.lap_bytes / 2
+        self.live_bytes() >= self.live_bytes_at_checkpoint()
+    }
+
+    pub(crate) fn live_bytes_at_checkpoint(&self) -> u64 {
+        self.lap_bytes / 2
+    }
+
+    /// The most room that an append waits for, so that an empty journal always has enough.
+    pub(crate) fn admitted_bytes_max(&self) -> u64 {
+        self.lap_bytes / 4
     }
 
     /// The bytes that must not be overwritten, including the unused end of the previous lap.

@@ -28,7 +28,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use async_lock::Mutex;
-use runtime::timeline::{Timeline, nanos};
+use runtime::timeline::{Timeline, nanos, time_for};
 use siphasher::sip::SipHasher13;
 
 pub(crate) use self::direct::{DirectWrites, MEDIUM_BYTES_MIN};
@@ -275,7 +275,7 @@ impl DiskScheduler {
         self.background_bytes.fetch_add(bytes as u64, Relaxed);
         self.advance(now);
         self.background_rate().map_or(now, |rate| {
-            let time = Duration::from_secs_f64(bytes as f64 / rate);
+            let time = time_for(bytes as f64, rate);
             self.background.reserve(time, now, Duration::MAX)
         })
     }

@@ -19,7 +19,7 @@ impl Store {
     #[must_use]
     pub fn ticket(&self, journal_bytes: u64) -> AppendTicket {
         AppendTicket {
-            journal_bytes: journal_bytes.min(self.journal.admitted_bytes_max()),
+            journal_bytes: journal_bytes.min(self.journal.space().admitted_bytes_max()),
             backlog: self.backlog.ticket(),
         }
     }
@@ -95,8 +95,8 @@ impl Store {
 
     #[inline(always)]
     pub(super) fn has_room_for(&self, more: u64) -> bool {
-        let notes = (self.noted_at_most() + 1) as u64 * NOTE_BYTES;
-        let reserved = self.pending_bytes.get() + self.deferred.journal_bytes.get();
-        self.journal.fits(reserved + more + notes)
+        let notes = (self.dirty.notes_max() + 1) as u64 * NOTE_BYTES;
+        let reserved = self.pending.bytes.get() + self.deferred.journal_bytes.get();
+        self.journal.space().fits(reserved + more + notes)
     }
 }

@@ -1,13 +1,14 @@
 //! Checkpoints a shard. When half of the journal is live, the segments of every log with entries in
 //! it are written and synced, and the journal then releases those entries. Shell.
 
+use std::cell::Cell;
 use std::io;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use async_lock::{Semaphore, SemaphoreGuard};
 
-use super::{Events, Purpose, Store, StoreError};
+use super::{Events, Purpose, Store, StoreError, wait_for_work};
 use crate::journal::format::EntryHeader;
 use crate::journal::space::has_many_logs;
 use crate::journal::{self, JournalMark};
@@ -32,18 +33,36 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// memory.
 const LIVE_TAILS: u64 = 2;
 
+#[derive(Debug)]
+pub(crate) struct Checkpoints {
+    /// Held by a checkpoint, and while a salvage file is numbered.
+    pub(super) running: Semaphore,
+    is_requested: Cell<bool>,
+    /// The number of logs in the last checkpoint.
+    last_logs: Cell<usize>,
+    /// Clients wait for the checkpoint, so it leaves the recovery points of idle logs to the next one.
+    pub(crate) is_handing_over: Cell<bool>,
+    /// The number for the next salvage file, which holds the journal entries of offline logs.
+    pub(super) next_salvage: Cell<u64>,
+}
+
+impl Checkpoints {
+    pub(super) fn new(next_salvage: u64) -> Self {
+        Self {
+            running: Semaphore::new(1),
+            is_requested: Cell::default(),
+            last_logs: Cell::default(),
+            is_handing_over: Cell::default(),
+            next_salvage: Cell::new(next_salvage),
+        }
+    }
+}
+
 /// Runs checkpoints until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
-    loop {
-        let wanted = |store: &Store| store.stopping.get() || store.wants_checkpoint();
-        events
-            .checkpoint
-            .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
-            .await;
-        let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
-            return;
-        };
-        store.checkpoint_requested.set(false);
+    while let Some(store) = wait_for_work(&store, &events.checkpoint, Store::wants_checkpoint).await
+    {
+        store.checkpoints.is_requested.set(false);
         if let Err(error) = store.checkpoint_within_budget().await {
             // Nothing is lost, because the journal keeps what the segments lack, but it fills up.
             tracing::error!("shard {}: checkpoint failed: {error}", store.options.shard);
@@ -55,27 +74,31 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
 
 impl Store {
     pub(super) fn wants_checkpoint(&self) -> bool {
-        let requested = self.checkpoint_requested.get() && !self.journal.is_empty();
-        !self.failed.get()
-            && (requested || self.journal.wants_checkpoint() || self.outgrows_journal())
+        let space = self.journal.space();
+        let requested = self.checkpoints.is_requested.get() && space.live_bytes() > 0;
+        !self.failed.get() && (requested || space.wants_checkpoint() || self.outgrows_journal())
     }
 
     /// Whether many more logs are being written than the journal was sized for. Their checkpoint will take seconds, so the
     /// journal must grow before it. That adds no room while entries of the previous lap are live, so an early checkpoint
     /// releases them.
     fn outgrows_journal(&self) -> bool {
-        let logs = self.dirty.borrow().len();
-        logs > 2 * self.checkpointed_logs.get()
-            && self.journal.would_grow_for(logs, self.live_bytes_max())
+        let logs = self.dirty.logs.borrow().len();
+        logs > 2 * self.checkpoints.last_logs.get()
+            && self.wanted_lap_bytes(logs).is_some()
             && self.write_counts().of(Purpose::Journal).bytes >= self.options.journal_bytes / 2
     }
 
-    fn live_bytes_max(&self) -> u64 {
-        LIVE_TAILS * self.options.tail_bytes_max as u64
+    /// Returns `None` if the journal is large enough for so many logs.
+    fn wanted_lap_bytes(&self, logs: usize) -> Option<u64> {
+        let live_bytes_max = LIVE_TAILS * self.options.tail_bytes_max as u64;
+        self.journal
+            .space()
+            .wanted_lap_bytes(logs, 2 * live_bytes_max)
     }
 
     pub(super) fn request_checkpoint(&self) {
-        self.checkpoint_requested.set(true);
+        self.checkpoints.is_requested.set(true);
         self.events.checkpoint.notify();
     }
 
@@ -90,11 +113,11 @@ impl Store {
     }
 
     async fn checkpoint_within_budget(&self) -> io::Result<()> {
-        let _checkpointing = self.checkpointing.acquire().await;
+        let _checkpointing = self.checkpoints.running.acquire().await;
         self.check_not_failed()?; // its lists are empty, its entries are needed
         let mark = self.journal.mark();
-        let logs = self.take_dirty();
-        self.checkpointed_logs.set(logs.len());
+        let logs = self.dirty.take();
+        self.checkpoints.last_logs.set(logs.len());
         let left = logs.iter().filter(|log| !log.is_deleted()).count();
         self.grow_journal(left).await;
         self.grow_tails(left);
@@ -118,7 +141,7 @@ impl Store {
             Ok(_) => {
                 // A commit in flight may hold more of their entries, so check them again next time.
                 for (log, _) in offline {
-                    self.list_dirty(log);
+                    self.dirty.add_again(log);
                 }
                 others
             }
@@ -140,19 +163,23 @@ impl Store {
     }
 
     /// Grows the journal for many logs, because a log with little data costs a checkpoint nearly as
-    /// much as one with a lot.
+    /// much as one with a lot. The space is a tenth of what as many segments preallocate.
     async fn grow_journal(&self, logs: usize) {
-        let most = self.live_bytes_max();
-        match self
-            .journal
-            .grow_for(logs, most, |bytes| self.reserve_space(bytes))
-            .await
-        {
-            Ok(()) => {
-                self.events.room.notify();
-            }
-            Err(error) => tracing::debug!("failed to grow the journal: {error}"),
+        let Some(lap_bytes) = self.wanted_lap_bytes(logs) else {
+            return;
+        };
+        let more = lap_bytes - self.journal.space().lap_bytes();
+        let Some(_reservation) = self.reserve_space(more) else {
+            return tracing::debug!("the disk has no space to grow the journal");
+        };
+        if let Err(error) = self.journal.grow_to(lap_bytes).await {
+            return tracing::debug!("failed to grow the journal: {error}");
         }
+        tracing::info!(
+            "grew the journal to {} MiB for {logs} partitions",
+            lap_bytes >> 20
+        );
+        self.events.room.notify();
     }
 
     /// Lets the tails hold the live entries of many logs, whether or not the journal has grown.
@@ -162,7 +189,7 @@ impl Store {
         if !has_many_logs(logs, self.options.journal_bytes) {
             return;
         }
-        let live = self.journal.live_bytes_at_checkpoint();
+        let live = self.journal.space().live_bytes_at_checkpoint();
         // Live entries are also in the tails, unless their log had enough data for a flush.
         let unwritten = live.min(logs as u64 * FLUSH_BYTES_MIN);
         let configured = self.options.tail_bytes_max;
@@ -193,14 +220,15 @@ impl Store {
             && !offline.iter().any(|(log, _)| log.has_pending());
         let data_dir = &self.options.data_dir;
         let journal = data_dir.join(journal::file_name(self.options.shard));
-        let to = salvage::path(data_dir, self.options.shard, self.salvaged.get());
+        let next_salvage = &self.checkpoints.next_salvage;
+        let to = salvage::path(data_dir, self.options.shard, next_salvage.get());
         let wanted = |entry: &EntryHeader| {
             let mut ids = offline.iter().map(|(log, _)| log.id());
             ids.any(|id| entry.is_of(id.topic_id, id.partition))
         };
         let copied = salvage::copy(&self.ring, &self.pool, &journal, &to, before, wanted).await;
         let entries = copied.map_err(io::Error::other)?;
-        self.salvaged.set(self.salvaged.get() + 1);
+        next_salvage.update(|number| number + 1);
         for (log, _) in offline {
             tracing::error!(
                 partition = %log.id(),
@@ -214,9 +242,9 @@ impl Store {
 
     pub(super) async fn close_logs(&self) -> Result<(), StoreError> {
         let unfinished = {
-            let _checkpointing = self.checkpointing.acquire().await;
+            let _checkpointing = self.checkpoints.running.acquire().await;
             // Keep these logs alive: the journal still needs them, and some have no other owner.
-            let _dirty = self.dirty.take();
+            let _dirty = self.dirty.logs.take();
             for_each(self.open_logs(), |log, writes| async move {
                 log.close(&writes).await
             })
@@ -228,29 +256,20 @@ impl Store {
         if let Some(error) = self.list_again(unfinished) {
             return Err(StoreError::Io(error));
         }
-        let _checkpointing = self.checkpointing.acquire().await;
+        let _checkpointing = self.checkpoints.running.acquire().await;
         Ok(self.release(self.journal.mark()).await?)
     }
 
     async fn release(&self, mark: JournalMark) -> io::Result<()> {
         self.writes.count(1);
-        if let Err(error) = self.journal.release(mark).await {
-            if is_full(&error) {
-                // The older superblock stays valid, so the journal merely keeps more than it needs.
-                return Err(error);
-            }
-            self.fail(&format!("journal: {error}"));
-            return Err(error);
+        let released = self.journal.release(mark).await;
+        match &released {
+            Ok(()) => _ = self.events.room.notify(),
+            // The older superblock stays valid, so the journal merely keeps more than it needs.
+            Err(error) if is_full(error) => {}
+            Err(error) => self.fail(&format!("journal: {error}")),
         }
-        self.events.room.notify();
-        Ok(())
-    }
-
-    /// Lists a log for the next checkpoint, unless an append already has.
-    fn list_dirty(&self, log: Rc<Log>) {
-        if log.set_dirty() {
-            self.dirty.borrow_mut().push(log);
-        }
+        released
     }
 
     /// Lists the logs that were not flushed for the next checkpoint, and returns the first error.
@@ -263,7 +282,7 @@ impl Store {
             }
             first.get_or_insert(error);
             if !self.failed.get() {
-                self.list_dirty(log);
+                self.dirty.add_again(log);
             }
         }
         first
@@ -298,7 +317,6 @@ async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
     use std::pin::pin;
 
     use futures_lite::future::{block_on, poll_once};

@@ -13,6 +13,8 @@
 //!    completed, `Log::advance_durable` advances the durable offset and the high watermark, which
 //!    wakes the waiting produce requests.
 
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::rc::{Rc, Weak};
@@ -20,17 +22,45 @@ use std::time::Duration;
 
 use futures_lite::future;
 
-use super::{Events, Purpose, Store, pace};
+use super::pace::{self, Pace};
+use super::{Events, Purpose, Store, wait_for_work};
 use crate::journal::space::entry_bytes;
+use crate::journal::staging::Staging;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
-use crate::scheduler::COMMIT_WAIT_MAX;
-use runtime::clock;
-use runtime::tasks;
+use crate::scheduler::{COMMIT_WAIT_MAX, DirectWrites, DiskScheduler};
+use runtime::{clock, tasks};
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How long zeros that are not needed yet are postponed while the write budget is in use.
 const POSTPONE_BY: Duration = Duration::from_millis(100);
+
+/// The appends that no commit has taken.
+pub(super) struct Pending {
+    pub(super) logs: RefCell<VecDeque<Rc<Log>>>,
+    /// What they will take in the journal.
+    pub(super) bytes: Cell<u64>,
+    /// The last commit had no room for some of them.
+    was_commit_full: Cell<bool>,
+    pace: RefCell<Pace>,
+    direct_writes: RefCell<DirectWrites>,
+}
+
+impl Pending {
+    pub(super) fn new(scheduler: &DiskScheduler) -> Self {
+        Self {
+            logs: RefCell::default(),
+            bytes: Cell::default(),
+            was_commit_full: Cell::default(),
+            pace: RefCell::default(),
+            direct_writes: RefCell::new(scheduler.direct_writes()),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.logs.borrow().is_empty()
+    }
+}
 
 /// A commit and the logs that it covers.
 struct Gathered {
@@ -41,38 +71,27 @@ struct Gathered {
 
 /// Runs commits until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
-    loop {
-        let wanted = |store: &Store| store.stopping.get() || !store.pending.borrow().is_empty();
-        events
-            .commit
-            .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
-            .await;
-        let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
-            return;
-        };
+    let has_work = |store: &Store| !store.pending.is_empty();
+    while let Some(store) = wait_for_work(&store, &events.commit, has_work).await {
         store.wait_for_more_appends().await;
         // A full commit would not grow by waiting.
-        if store.writes.is_busy() && !store.was_commit_full.get() {
+        if store.writes.is_busy() && !store.pending.was_commit_full.get() {
             Box::pin(store.wait_for_disk()).await;
         }
         store.writes.wait_for_operations(1).await;
-        let taken = store.pace.borrow_mut().take();
+        let taken = store.pending.pace.borrow_mut().take();
         store.commit().await;
-        store.pace.borrow_mut().committed(taken, clock::monotonic());
+        store
+            .pending
+            .pace
+            .borrow_mut()
+            .committed(taken, clock::monotonic());
     }
 }
 
 /// Writes zeros ahead of the journal's head until the first lap is over.
 pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
-    loop {
-        let wanted = |store: &Store| store.stopping.get() || store.wants_prewrite();
-        events
-            .prewrite
-            .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
-            .await;
-        let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
-            return;
-        };
+    while let Some(store) = wait_for_work(&store, &events.prewrite, Store::wants_prewrite).await {
         let has_spare_writes = store.scheduler().operations.is_unused(clock::monotonic());
         if !has_spare_writes && !store.journal.needs_prewrite_soon() {
             tasks::sleep(POSTPONE_BY).await;
@@ -101,10 +120,10 @@ impl Store {
     #[inline]
     pub(crate) fn appended(&self, log: &Rc<Log>, listed: &mut QueuedFor, growth: Range<u64>) {
         self.list_for_commit(log, listed);
-        let pending = self.pending_bytes.get() + entry_bytes(growth.end);
-        self.pending_bytes.set(pending - entry_bytes(growth.start));
+        let Pending { bytes, pace, .. } = &self.pending;
+        bytes.update(|bytes| bytes + entry_bytes(growth.end) - entry_bytes(growth.start));
         self.backlog.add(growth.end - growth.start);
-        self.pace.borrow_mut().appended(growth.end - growth.start);
+        pace.borrow_mut().appended(growth.end - growth.start);
         if self.is_commit_due() {
             self.events.commit.notify();
         }
@@ -117,16 +136,21 @@ impl Store {
 
     /// Whether there is no reason for the next commit to wait.
     fn is_commit_due(&self) -> bool {
-        self.stopping.get() || self.pace.borrow().is_enough(self.pending_bytes.get())
+        self.stopping.get()
+            || self
+                .pending
+                .pace
+                .borrow()
+                .is_enough(self.pending.bytes.get())
     }
 
     async fn wait_for_more_appends(&self) {
-        if pace::is_large_enough(self.pending_bytes.get()) {
+        if pace::is_large_enough(self.pending.bytes.get()) {
             return;
         }
         tasks::turn_end().await;
         if !self.is_commit_due() {
-            let waits_until = self.pace.borrow().waits_until();
+            let waits_until = self.pending.pace.borrow().waits_until();
             let enough = self.events.commit.until(|| self.is_commit_due());
             let more = future::or(enough, tasks::idle());
             // on a timeout, commit what is pending
@@ -137,11 +161,11 @@ impl Store {
 
     /// Lets the appends grow until the store's earlier writes have begun, unless a small one is pending.
     async fn wait_for_disk(&self) {
-        let is_due = || self.writes.is_urgent() || !self.pace.borrow().waits_for_disk();
+        let is_due = || self.writes.is_urgent() || !self.pending.pace.borrow().waits_for_disk();
         if is_due() {
             return;
         }
-        self.pace.borrow_mut().expect_no_more();
+        self.pending.pace.borrow_mut().expect_no_more();
         let begin = clock::monotonic();
         let ready = future::or(self.events.commit.until(is_due), self.writes.drained());
         if self.writes.has_budget() {
@@ -157,25 +181,19 @@ impl Store {
     #[inline]
     pub(crate) fn list_for_commit(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
         if listed.deferred_bytes > 0 {
-            self.pending_bytes
-                .update(|bytes| bytes + entry_bytes(listed.deferred_bytes));
-            self.set_deferred(listed, 0);
+            let deferred = entry_bytes(listed.deferred_bytes);
+            self.pending.bytes.update(|bytes| bytes + deferred);
+            self.deferred.set(listed, 0);
         }
         if !std::mem::replace(&mut listed.pending, true) {
-            let mut logs = self.pending.borrow_mut();
+            let mut logs = self.pending.logs.borrow_mut();
             logs.push_back(Rc::clone(log));
             if logs.len() == 1 {
                 drop(logs);
                 self.events.commit.notify();
             }
         }
-        self.list_for_checkpoint(log, listed);
-    }
-
-    pub(super) fn list_for_checkpoint(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
-        if !std::mem::replace(&mut listed.dirty, true) {
-            self.dirty.borrow_mut().push(Rc::clone(log));
-        }
+        self.dirty.add(log, listed);
     }
 
     /// Performs one commit, if anything is pending.
@@ -184,15 +202,10 @@ impl Store {
         let Some(gathered) = self.gather() else {
             return;
         };
-        let Gathered {
-            commit,
-            covered,
-            notes_count,
-        } = gathered;
-        match self.write_commit(&commit).await {
+        match self.write_commit(&gathered.commit).await {
             Ok(()) => {
-                self.notes_written(notes_count);
-                for (log, commits) in covered {
+                self.dirty.notes_written(gathered.notes_count);
+                for (log, commits) in gathered.covered {
                     log.committed(commits);
                 }
             }
@@ -214,7 +227,7 @@ impl Store {
             return;
         }
         let mut bytes = 0;
-        for log in self.pending.borrow().iter() {
+        for log in self.pending.logs.borrow().iter() {
             let (id, pending) = (log.id(), log.pending_journal_bytes());
             assert!(
                 std::ptr::eq(self, &raw const **log.store()),
@@ -225,7 +238,7 @@ impl Store {
         }
         assert_eq!(
             bytes,
-            self.pending_bytes.get(),
+            self.pending.bytes.get(),
             "journal space of pending appends"
         );
         assert!(
@@ -239,7 +252,7 @@ impl Store {
     async fn write_commit(&self, commit: &AllocatedCommit) -> io::Result<()> {
         loop {
             let write = self.journal.write(commit);
-            match self.writes.commit(commit.bytes(), write).await {
+            match self.writes.commit(commit.bytes, write).await {
                 Err(error) if is_full(&error) => self.wait_for_space().await?,
                 written => return written,
             }
@@ -247,29 +260,28 @@ impl Store {
     }
 
     fn gather(&self) -> Option<Gathered> {
-        let mut staging = self.journal.staging();
-        let mut covered = Vec::with_capacity(self.pending.borrow().len());
+        let mut staging = Staging::new(&self.pool, self.journal.space().commit_bytes_max());
+        let mut covered = Vec::with_capacity(self.pending.logs.borrow().len());
         let mut notes_count = 0;
-        let direct_writes = &mut *self.direct_writes.borrow_mut();
+        let direct_writes = &mut *self.pending.direct_writes.borrow_mut();
         let share = self.scheduler().direct_share(clock::monotonic());
         loop {
-            let Some(log) = self.pending.borrow_mut().pop_front() else {
+            let Some(log) = self.pending.logs.borrow_mut().pop_front() else {
                 break;
             };
             let gathered = log.gather(&mut staging, |bytes| direct_writes.choose(bytes, share));
-            self.pending_bytes
-                .set(self.pending_bytes.get() - gathered.released);
+            self.pending.bytes.update(|bytes| bytes - gathered.released);
             self.remove_from_backlog(gathered.backlog_bytes);
             notes_count += usize::from(gathered.noted);
             if !gathered.commits.is_empty() {
                 covered.push((Rc::clone(&log), gathered.commits));
             }
             if !gathered.complete {
-                self.pending.borrow_mut().push_front(log);
+                self.pending.logs.borrow_mut().push_front(log);
                 break;
             }
         }
-        self.was_commit_full.set(!self.pending.borrow().is_empty());
+        self.pending.was_commit_full.set(!self.pending.is_empty());
         if staging.is_empty() || self.failed.get() {
             return None;
         }

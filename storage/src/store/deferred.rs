@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use super::{Events, Store};
+use super::{Events, Store, running};
 use crate::journal::space::entry_bytes;
 use crate::log::{Log, QueuedFor};
 use runtime::{clock, tasks};
@@ -26,13 +26,28 @@ pub(super) struct Deferred {
     pub(super) journal_bytes: Cell<u64>,
 }
 
+impl Deferred {
+    /// Replaces the deferred bytes of a log.
+    pub(super) fn set(&self, listed: &mut QueuedFor, bytes: u64) {
+        let before = std::mem::replace(&mut listed.deferred_bytes, bytes);
+        debug_assert!(before <= self.bytes.get(), "the log's bytes are counted");
+        self.bytes.update(|all| all + bytes - before);
+        self.journal_bytes
+            .update(|all| all + entry_bytes(bytes) - entry_bytes(before));
+    }
+
+    fn next_due(&self) -> Option<Duration> {
+        self.logs.borrow().front().map(|(due, _)| *due)
+    }
+}
+
 /// Commits the logs that are due, until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
-    let running = || store.upgrade().filter(|store| !store.stopping.get());
+    let running = || running(&store);
     loop {
-        let has_logs = || running().is_none_or(|store| store.next_due().is_some());
+        let has_logs = || running().is_none_or(|store| store.deferred.next_due().is_some());
         events.deferred.until(has_logs).await;
-        let Some(due) = running().and_then(|store| store.next_due()) else {
+        let Some(due) = running().and_then(|store| store.deferred.next_due()) else {
             return;
         };
         let has_too_much = || running().is_none_or(|store| store.defers_too_much());
@@ -56,8 +71,8 @@ impl Store {
             return self.appended(log, listed, growth);
         }
         self.backlog.add(growth.end - growth.start);
-        self.set_deferred(listed, growth.end);
-        self.list_for_checkpoint(log, listed);
+        self.deferred.set(listed, growth.end);
+        self.dirty.add(log, listed);
         let mut logs = self.deferred.logs.borrow_mut();
         if logs.is_empty() || self.defers_too_much() {
             self.events.deferred.notify();
@@ -67,26 +82,10 @@ impl Store {
         }
     }
 
-    /// Replaces the deferred bytes of a log.
-    pub(super) fn set_deferred(&self, listed: &mut QueuedFor, bytes: u64) {
-        let Deferred {
-            bytes: total,
-            journal_bytes,
-            ..
-        } = &self.deferred;
-        let before = std::mem::replace(&mut listed.deferred_bytes, bytes);
-        journal_bytes.update(|all| all + entry_bytes(bytes) - entry_bytes(before));
-        total.update(|all| all + bytes - before);
-    }
-
-    fn next_due(&self) -> Option<Duration> {
-        self.deferred.logs.borrow().front().map(|(due, _)| *due)
-    }
-
     /// Whether appends would soon wait for memory or for the journal.
     fn defers_too_much(&self) -> bool {
         self.deferred.bytes.get() > self.backlog.bytes_max / 2
-            || self.deferred.journal_bytes.get() > self.journal.admitted_bytes_max()
+            || self.deferred.journal_bytes.get() > self.journal.space().admitted_bytes_max()
     }
 
     /// Commits no more than the disk takes next. So on a saturated disk the other logs grow, and durable ones do not queue
@@ -104,8 +103,7 @@ impl Store {
             }
         }
         let sequence = self.journal.mark().sequence;
-        let is_gathered =
-            || self.pending.borrow().is_empty() || self.journal.mark().sequence > sequence;
+        let is_gathered = || self.pending.is_empty() || self.journal.mark().sequence > sequence;
         self.events.room.until(is_gathered).await;
         tasks::turn_end().await; // the direct writes enter the queue
     }

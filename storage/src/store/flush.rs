@@ -3,20 +3,13 @@
 
 use std::rc::{Rc, Weak};
 
-use super::{Events, Purpose, Store};
+use super::{Events, Purpose, Store, wait_for_work};
 use crate::log::Log;
 
 /// Runs flushes until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
-    loop {
-        let wanted = |store: &Store| store.stopping.get() || !store.to_flush.borrow().is_empty();
-        events
-            .flush
-            .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
-            .await;
-        let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
-            return;
-        };
+    let has_work = |store: &Store| !store.to_flush.borrow().is_empty();
+    while let Some(store) = wait_for_work(&store, &events.flush, has_work).await {
         let next = store.to_flush.borrow_mut().pop_front();
         if let Some(log) = next {
             store.flush(&log).await;
@@ -42,6 +35,6 @@ impl Store {
             // The log may have more pages by now.
             self.list_for_flush(log);
         }
-        self.release_memory();
+        self.memory.release();
     }
 }

@@ -1,20 +1,29 @@
 //! What a store reports about its disk and its logs, for the broker to act on. Shell.
 
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use super::Store;
 use crate::journal;
 use protocol::partition_id::PartitionId;
 
+/// What the logs have found.
+#[derive(Debug, Default)]
+pub(crate) struct Faults {
+    /// Corrupt partitions that have not been reported to the broker yet.
+    pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
+    pub(crate) has_offline_log: Cell<bool>,
+}
+
 impl Store {
     /// Whether a write has failed, of the journal or of any log. A log whose directory was deleted says nothing about the disk.
     pub fn has_failed_write(&self) -> bool {
-        if self.failed.get() || !self.has_offline_log.get() {
+        if self.failed.get() || !self.faults.has_offline_log.get() {
             return self.failed.get();
         }
         let mut offline = self.open_logs();
         offline.retain(|log| log.is_offline());
-        self.has_offline_log.set(!offline.is_empty());
+        self.faults.has_offline_log.set(!offline.is_empty());
         offline.iter().any(|log| !log.is_directory_missing())
     }
 
@@ -37,7 +46,7 @@ impl Store {
                 log.report_failed_files();
             }
         }
-        self.corrupt.take()
+        self.faults.corrupt.take()
     }
 
     /// Whether the data directory still is where it was.

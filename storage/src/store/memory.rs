@@ -15,7 +15,7 @@ use crate::log::Log;
 const TICKETS_PER_PASS: usize = 64;
 
 #[derive(Debug)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     bytes: Cell<usize>,
     limit: RefCell<TailLimit>,
     eviction: RefCell<Eviction<Weak<Log>>>,
@@ -46,55 +46,40 @@ impl Memory {
         let mut eviction = self.eviction.borrow_mut();
         eviction.next(self.bytes.get(), &limit, is_read)
     }
-}
 
-impl Store {
     /// Notes memory that a log's tail took.
-    pub(crate) fn memory_taken(&self, log: &Rc<Log>, bytes: usize) {
+    pub(crate) fn taken(&self, log: &Rc<Log>, bytes: usize) {
         if bytes == 0 {
             return;
         }
-        self.memory.bytes.set(self.memory.bytes.get() + bytes);
-        self.memory.limit.borrow_mut().note_filled(bytes);
+        self.bytes.update(|held| held + bytes);
+        self.limit.borrow_mut().note_filled(bytes);
         let log = Rc::downgrade(log);
-        self.memory.eviction.borrow_mut().push(log, bytes);
-        self.release_memory();
+        self.eviction.borrow_mut().push(log, bytes);
+        self.release();
     }
 
     /// Queues `count` blocks of a log for eviction again, at the back. Their bytes have had their turn.
     pub(crate) fn release_when_due(&self, log: &Weak<Log>, count: usize) {
         for _ in 0..count {
-            self.memory.eviction.borrow_mut().push(Weak::clone(log), 0);
+            self.eviction.borrow_mut().push(Weak::clone(log), 0);
         }
-        self.release_memory();
+        self.release();
     }
 
     /// Records memory that a log's tail freed.
-    pub(crate) fn memory_freed(&self, bytes: usize) {
-        self.memory
-            .bytes
-            .set(self.memory.bytes.get().saturating_sub(bytes));
+    pub(crate) fn freed(&self, bytes: usize) {
+        self.bytes.update(|held| held.saturating_sub(bytes));
     }
 
     /// Records that a consumer is about to fall out of the tail, or just has.
     pub(crate) fn note_late_read(&self) {
-        self.memory.limit.borrow_mut().note_late_read();
+        self.limit.borrow_mut().note_late_read();
     }
 
-    /// The number of calls to [`Self::on_second_elapsed`].
+    /// The number of calls to [`Store::on_second_elapsed`].
     pub(crate) fn second(&self) -> u64 {
-        self.memory.limit.borrow().second()
-    }
-
-    /// Must be called every second. Frees the memory kept for lagging consumers once they have
-    /// caught up.
-    pub fn on_second_elapsed(&self) {
-        self.memory.limit.borrow_mut().on_second_elapsed();
-        self.scheduler().advance(runtime::clock::monotonic());
-        self.measure_space();
-        self.close_idle_files();
-        self.purge_tickets();
-        self.release_memory();
+        self.limit.borrow().second()
     }
 
     fn purge_tickets(&self) {
@@ -104,8 +89,37 @@ impl Store {
             let unmatched = blocks.entry(log.as_ptr()).or_insert_with(all);
             unmatched.next().is_some()
         };
-        let mut eviction = self.memory.eviction.borrow_mut();
-        eviction.purge(self.tail_bytes(), has_block);
+        let mut eviction = self.eviction.borrow_mut();
+        eviction.purge(self.bytes.get(), has_block);
+    }
+
+    /// Drops the oldest blocks while there is more than the limit allows.
+    pub(crate) fn release(&self) {
+        for _ in 0..TICKETS_PER_PASS {
+            let Some(ticket) = self.next_to_evict() else {
+                return;
+            };
+            let Some(log) = ticket.upgrade() else {
+                continue;
+            };
+            match log.release_oldest() {
+                Some(bytes) => self.freed(bytes),
+                None => log.want_flush(),
+            }
+        }
+    }
+}
+
+impl Store {
+    /// Must be called every second. Frees the memory kept for lagging consumers once they have
+    /// caught up.
+    pub fn on_second_elapsed(&self) {
+        self.memory.limit.borrow_mut().on_second_elapsed();
+        self.scheduler().advance(runtime::clock::monotonic());
+        self.measure_space();
+        self.open_files.close_idle(self.memory.second());
+        self.memory.purge_tickets();
+        self.memory.release();
     }
 
     /// Sets the free memory that the tails may use: always if `fills_share`, else for lagging consumers.
@@ -116,28 +130,12 @@ impl Store {
     /// Evicts some of the blocks that exceed the limit. Returns whether that freed memory.
     pub fn trim_tails(&self) -> bool {
         let before = self.tail_bytes();
-        self.release_memory();
+        self.memory.release();
         self.tail_bytes() < before
     }
 
     /// Bytes that the tails of all logs hold.
     pub fn tail_bytes(&self) -> usize {
         self.memory.bytes.get()
-    }
-
-    /// Drops the oldest blocks while there is more than the limit allows.
-    pub(crate) fn release_memory(&self) {
-        for _ in 0..TICKETS_PER_PASS {
-            let Some(ticket) = self.memory.next_to_evict() else {
-                return;
-            };
-            let Some(log) = ticket.upgrade() else {
-                continue;
-            };
-            match log.release_oldest() {
-                Some(bytes) => self.memory_freed(bytes),
-                None => log.want_flush(),
-            }
-        }
     }
 }

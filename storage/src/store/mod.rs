@@ -7,16 +7,17 @@ mod backpressure;
 mod checkpoint;
 mod commit;
 mod deferred;
-mod deleted;
 mod directory_locks;
+mod dirty;
 mod eviction;
+mod file_work;
 #[cfg(test)]
 pub(crate) mod fixtures;
 mod flush;
 mod health;
 mod inventory;
+mod logs;
 mod memory;
-mod notes;
 mod open_files;
 mod pace;
 mod producer_limit;
@@ -28,15 +29,13 @@ mod write_counts;
 mod writes;
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use async_lock::Semaphore;
-use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
@@ -50,12 +49,16 @@ pub use self::write_counts::{Purpose, WriteCounts, Written};
 
 use self::accounting::AccountShare;
 use self::backlog::Backlog;
+use self::checkpoint::Checkpoints;
+use self::commit::Pending;
 use self::deferred::Deferred;
+use self::dirty::DirtyLogs;
+use self::file_work::FileWork;
+use self::health::Faults;
 use self::inventory::ShardInventory;
+use self::logs::Logs;
 use self::memory::Memory;
-use self::notes::Notes;
 use self::open_files::OpenFiles;
-use self::pace::Pace;
 use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
 use self::writes::Writes;
@@ -63,17 +66,13 @@ use crate::disk_account::DiskAccount;
 use crate::inventory::ListedPartition;
 use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
-use crate::log::reading::window::ScanLimit;
 use crate::recovery::salvage;
-use crate::scheduler::{DirectWrites, DiskScheduler};
+use crate::scheduler::DiskScheduler;
 use runtime::event::Event;
 use runtime::extent::ExtentPool;
 use runtime::histogram::DurationHistogram;
 use runtime::ring::Ring;
 use runtime::tasks;
-
-/// Operations on files wait in one queue for the kernel's threads, and so do some writes that producers wait for.
-const LOGS_CHANGING_FILES_MAX: usize = 64;
 
 #[derive(Debug, Clone)]
 pub struct StoreOptions {
@@ -115,54 +114,25 @@ pub struct Store {
     pub(crate) pool: ExtentPool,
     pub(crate) options: StoreOptions,
     journal: Journal,
-    logs: RefCell<Vec<Weak<Log>>>,
-    /// Logs with bytes that no commit has taken.
-    pending: RefCell<VecDeque<Rc<Log>>>,
-    /// What those bytes will take in the journal.
-    pending_bytes: Cell<u64>,
-    /// The last commit had no room for some of them.
-    was_commit_full: Cell<bool>,
+    logs: Logs,
+    pending: Pending,
     deferred: Deferred,
-    direct_writes: RefCell<DirectWrites>,
     backlog: Backlog,
-    pace: RefCell<Pace>,
     pub(crate) writes: Rc<Writes>,
-    /// Logs with entries in the live part of the journal.
-    dirty: RefCell<Vec<Rc<Log>>>,
-    notes: Notes,
+    dirty: DirtyLogs,
+    pub(crate) checkpoints: Checkpoints,
     to_flush: RefCell<VecDeque<Rc<Log>>>,
-    /// Logs deleted since the lists were last purged.
-    deleted_count: Cell<usize>,
-    memory: Memory,
-    open_files: OpenFiles,
-    producer_limit: ProducerLimit,
+    pub(crate) memory: Memory,
+    pub(crate) open_files: OpenFiles,
+    pub(crate) producer_limit: ProducerLimit,
     disk_space: DiskSpace,
     account_share: AccountShare,
     inventory: ShardInventory,
-    checkpointing: Semaphore,
-    /// The tails are nearly empty while logs are opened, so the scans get as much memory.
-    pub(crate) scans: ScanLimit,
-    /// Serializes the work that needs a whole index or reads a whole segment for one.
-    pub(crate) rebuilding_index: Semaphore,
-    /// Each has [`LOGS_CHANGING_FILES_MAX`] permits. They are separate, because a seal may wait for the space of a deleted log.
-    pub(crate) sealing: Semaphore,
-    pub(crate) deleting: Semaphore,
-    /// Serializes the removal of files of deleted logs and segments.
-    removing: Semaphore,
+    pub(crate) file_work: FileWork,
     /// Recently deleted topics, oldest first.
     deleted_topics: RefCell<VecDeque<Uuid>>,
-    checkpoint_requested: Cell<bool>,
-    /// The number of logs in the last checkpoint.
-    checkpointed_logs: Cell<usize>,
-    /// The number for the next salvage file, which holds the journal entries of offline logs.
-    salvaged: Cell<u64>,
-    rewriting_salvage: Semaphore,
-    /// Corrupt partitions that have not been reported to the broker yet.
-    pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
+    pub(crate) faults: Faults,
     failed: Cell<bool>,
-    pub(crate) has_offline_log: Cell<bool>,
-    /// Clients wait for the checkpoint, so it leaves the recovery points of idle logs to the next one.
-    pub(crate) is_handing_over: Cell<bool>,
     /// Appends are rejected, and the remaining data is being flushed.
     closing: Cell<bool>,
     stopping: Cell<bool>,
@@ -184,18 +154,30 @@ struct Events {
 
 impl Events {
     fn notify_all(&self) {
-        let tasks = [
-            &self.commit,
-            &self.deferred,
-            &self.flush,
-            &self.checkpoint,
-            &self.prewrite,
-            &self.space,
-        ];
-        for event in tasks.into_iter().chain([&self.room]) {
-            event.notify();
-        }
+        self.commit.notify();
+        self.deferred.notify();
+        self.flush.notify();
+        self.checkpoint.notify();
+        self.prewrite.notify();
+        self.space.notify();
+        self.room.notify();
     }
+}
+
+/// Returns the store unless it is stopped or dropped.
+fn running(store: &Weak<Store>) -> Option<Rc<Store>> {
+    store.upgrade().filter(|store| !store.stopping.get())
+}
+
+/// Waits until a background task has work, without keeping the store alive. Returns `None` when the task must end.
+async fn wait_for_work(
+    store: &Weak<Store>,
+    event: &Event,
+    has_work: impl Fn(&Store) -> bool,
+) -> Option<Rc<Store>> {
+    let is_over = || running(store).is_none_or(|store| has_work(&store));
+    event.until(is_over).await;
+    running(store)
 }
 
 impl fmt::Debug for Store {
@@ -227,48 +209,31 @@ impl Store {
         let space = options.account.reserve(options.journal_bytes, free_bytes);
         let journal =
             Journal::open(&ring, &pool, &path, options.journal_bytes, space.is_some()).await?;
-        let disk_space = DiskSpace::new(&options);
         // Recovery may have left salvage files.
-        let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
+        let next_salvage = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
-            direct_writes: RefCell::new(options.scheduler.direct_writes()),
+            pending: Pending::new(&options.scheduler),
             writes: Writes::new(&options.scheduler),
             backlog: Backlog::new(options.tail_bytes_max),
-            scans: ScanLimit::new(options.tail_bytes_max),
+            file_work: FileWork::new(options.tail_bytes_max),
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
-            open_files: OpenFiles::default(),
+            disk_space: DiskSpace::new(&options),
             ring,
             pool,
             options,
             journal,
-            logs: RefCell::default(),
-            pending: RefCell::default(),
-            pending_bytes: Cell::default(),
-            was_commit_full: Cell::default(),
+            logs: Logs::default(),
             deferred: Deferred::default(),
-            pace: RefCell::default(),
-            dirty: RefCell::default(),
-            notes: Notes::default(),
+            dirty: DirtyLogs::default(),
+            checkpoints: Checkpoints::new(next_salvage),
             to_flush: RefCell::default(),
-            deleted_count: Cell::default(),
+            open_files: OpenFiles::default(),
             producer_limit: ProducerLimit::default(),
-            disk_space,
             account_share: AccountShare::default(),
             inventory: ShardInventory::new(listed),
-            checkpointing: Semaphore::new(1),
-            rebuilding_index: Semaphore::new(1),
-            sealing: Semaphore::new(LOGS_CHANGING_FILES_MAX),
-            deleting: Semaphore::new(LOGS_CHANGING_FILES_MAX),
-            removing: Semaphore::new(1),
             deleted_topics: RefCell::default(),
-            checkpoint_requested: Cell::default(),
-            checkpointed_logs: Cell::default(),
-            salvaged: Cell::new(salvaged),
-            rewriting_salvage: Semaphore::new(1),
-            corrupt: RefCell::default(),
+            faults: Faults::default(),
             failed: Cell::default(),
-            has_offline_log: Cell::default(),
-            is_handing_over: Cell::default(),
             closing: Cell::default(),
             stopping: Cell::default(),
             events: Rc::default(),
@@ -348,30 +313,6 @@ impl Store {
         &self.pool
     }
 
-    pub(crate) fn register(&self, log: &Rc<Log>) {
-        let mut logs = self.logs.borrow_mut();
-        if logs.len() == logs.capacity() {
-            logs.retain(|log| log.strong_count() > 0);
-        }
-        logs.push(Rc::downgrade(log));
-        drop(logs);
-        self.producers_added(log.producers_count());
-    }
-
-    /// The approximate number of open logs.
-    pub fn logs_count(&self) -> usize {
-        self.logs.borrow().len()
-    }
-
-    /// Every log that is still open.
-    fn open_logs(&self) -> Vec<Rc<Log>> {
-        self.logs
-            .borrow()
-            .iter()
-            .filter_map(Weak::upgrade)
-            .collect()
-    }
-
     /// Takes all logs of the store offline after a journal failure.
     fn fail(&self, why: &str) {
         self.failed.set(true);
@@ -384,7 +325,9 @@ impl Store {
             log.fail(why);
         }
         // Nothing more will be written.
-        drop((self.pending.take(), self.dirty.take(), self.to_flush.take()));
+        self.pending.logs.take();
+        self.dirty.logs.take();
+        self.to_flush.take();
         self.events.notify_all();
     }
 }

@@ -45,10 +45,10 @@ impl Drop for OpenFile {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct OpenFiles {
+pub(crate) struct OpenFiles {
     /// Those of this shard, in the order in which they were opened or last found to be in use.
     writers: RefCell<VecDeque<Weak<SegmentWriter>>>,
-    shared: Arc<SharedFiles>,
+    pub(crate) shared: Arc<SharedFiles>,
 }
 
 impl OpenFiles {
@@ -76,25 +76,18 @@ impl OpenFiles {
         }
         closed
     }
-}
-
-impl Store {
-    pub(crate) fn shared_files(&self) -> &Arc<SharedFiles> {
-        &self.open_files.shared
-    }
 
     /// Must be called every second.
-    pub(super) fn close_idle_files(&self) {
-        if self.second().is_multiple_of(IDLE_SECONDS) {
-            self.shared_files().close_idle();
+    pub(super) fn close_idle(&self, second: u64) {
+        if second.is_multiple_of(IDLE_SECONDS) {
+            self.shared.close_idle();
         }
     }
 
     /// Records that the file of an unsealed segment was opened, and closes another if there are too
     /// many.
     pub(crate) fn note_open(&self, writer: &Weak<SegmentWriter>) {
-        let open = &self.open_files;
-        let mut writers = open.writers.borrow_mut();
+        let mut writers = self.writers.borrow_mut();
         if writers.len() == writers.capacity() {
             writers.retain(|writer| writer.upgrade().is_some_and(|writer| writer.is_open()));
         }
@@ -102,10 +95,12 @@ impl Store {
         drop(writers);
         // The limit may have changed since startup.
         if COUNT.load(Ordering::Relaxed) > descriptors_max() / DESCRIPTORS_ONE_IN {
-            open.close(1);
+            self.close(1);
         }
     }
+}
 
+impl Store {
     /// Lets the ring close idle files when the process is out of descriptors.
     pub(super) fn close_files_when_short(self: &Rc<Self>) {
         let store = Rc::downgrade(self);
@@ -114,7 +109,7 @@ impl Store {
                 return false;
             };
             let closed = store.open_files.close(CLOSED_AT_ONCE);
-            closed > 0 || store.shared_files().close_oldest()
+            closed > 0 || store.open_files.shared.close_oldest()
         });
     }
 }

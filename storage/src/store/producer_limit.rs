@@ -21,7 +21,7 @@ const SHARED_LOAD_TIME_MS: u64 = 60_000;
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
-pub(super) struct ProducerLimit {
+pub(crate) struct ProducerLimit {
     producers_max: Cell<usize>,
     /// How many producers may be added before all are counted again.
     room: Cell<usize>,
@@ -46,6 +46,31 @@ impl Default for ProducerLimit {
     }
 }
 
+impl ProducerLimit {
+    pub(crate) fn note_log_at_producers_max(&self) {
+        self.has_log_at_max.set(true);
+    }
+
+    /// Waits until a log with a snapshot of this size may be loaded.
+    pub(crate) async fn turn_to_load(&self, snapshot_bytes: u64) -> Option<SemaphoreGuardArc> {
+        if snapshot_bytes <= SMALL_SNAPSHOT_BYTES {
+            return None;
+        }
+        Some(self.large_loads.acquire_arc().await)
+    }
+
+    /// When the producers of a log that is loaded now count as having last written. Logs that are
+    /// loaded together share one time, or the first of them would lose all its producers.
+    pub(crate) fn load_time_ms(&self) -> i64 {
+        let shared = &self.load_time_ms;
+        let now_ms = clock::now_ms();
+        if now_ms.abs_diff(shared.get()) > SHARED_LOAD_TIME_MS {
+            shared.set(now_ms);
+        }
+        shared.get()
+    }
+}
+
 impl Store {
     /// Limits the memory of the producer state. Initially it has no limit.
     pub fn limit_producer_bytes(&self, bytes_max: usize) {
@@ -62,10 +87,6 @@ impl Store {
     /// How many producers the limit has evicted, counted once for each partition.
     pub fn evicted_producers(&self) -> u64 {
         self.producer_limit.evicted.get()
-    }
-
-    pub(crate) fn note_log_at_producers_max(&self) {
-        self.producer_limit.has_log_at_max.set(true);
     }
 
     /// Whether a log that is at its own limit of producers was appended to since the last call.
@@ -85,24 +106,6 @@ impl Store {
             Some(left) => room.set(left),
             None => self.enforce_producer_limit(),
         }
-    }
-
-    /// Waits until a log with a snapshot of this size may be loaded.
-    pub(crate) async fn turn_to_load(&self, snapshot_bytes: u64) -> Option<SemaphoreGuardArc> {
-        if snapshot_bytes <= SMALL_SNAPSHOT_BYTES {
-            return None;
-        }
-        Some(self.producer_limit.large_loads.acquire_arc().await)
-    }
-
-    /// When the producers of a log that is loaded now count as having last written. Logs that are
-    /// loaded together share one time, or the first of them would lose all its producers.
-    pub(crate) fn load_time_ms(&self) -> i64 {
-        let (shared, now_ms) = (&self.producer_limit.load_time_ms, clock::now_ms());
-        if now_ms.abs_diff(shared.get()) > SHARED_LOAD_TIME_MS {
-            shared.set(now_ms);
-        }
-        shared.get()
     }
 
     fn producers_count(&self) -> usize {

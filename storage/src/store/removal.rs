@@ -31,7 +31,7 @@ impl Store {
     /// # Errors
     /// As unlink(2), but for ENOENT.
     pub(crate) async fn remove_file(&self, path: &Path) -> io::Result<()> {
-        let _turn = self.removing.acquire().await;
+        let _turn = self.file_work.removing.acquire().await;
         // On a full disk the space is needed now, and there are no writes to delay.
         if !self.lacks_space()
             && let Err(error) = shorten(&self.ring, path).await

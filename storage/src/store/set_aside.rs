@@ -142,7 +142,7 @@ impl Store {
     /// # Errors
     /// A file cannot be read or replaced.
     pub async fn detach_salvaged_entries(&self, ids: &[LogId]) -> Result<(), RecoveryError> {
-        let _turn = self.rewriting_salvage.acquire().await;
+        let _turn = self.file_work.rewriting_salvage.acquire().await;
         let (ring, pool, data_dir) = (&self.ring, &self.pool, &self.options.data_dir);
         let sources = salvage::list(ring, data_dir)?;
         if sources.is_empty() {
@@ -225,8 +225,9 @@ impl Store {
         let Some(end_offset) = self.salvaged_end(&dir)?.filter(|_| self.has_directory(id)) else {
             return Ok(false);
         };
-        let _numbering = self.checkpointing.acquire().await;
-        let number = self.salvaged.replace(self.salvaged.get() + 1);
+        let _numbering = self.checkpoints.running.acquire().await;
+        let next = &self.checkpoints.next_salvage;
+        let number = next.replace(next.get() + 1);
         let to = |_| salvage::path(&self.options.data_dir, self.options.shard, number);
         let kept = [directory::salvage_path(&dir, end_offset)];
         match salvage::filter(&self.ring, &self.pool, &kept, to, |_| true).await {

@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use super::{Events, Store, StoreError, StoreOptions};
-use runtime::event::Event;
+use super::{Events, Store, StoreError, StoreOptions, running, wait_for_work};
 use runtime::ring::FileOptions;
 use runtime::tasks;
 
@@ -29,38 +28,26 @@ pub(super) struct DiskSpace {
     reserve: PathBuf,
     last_reserve: PathBuf,
     full: Cell<bool>,
-    watched: Cell<bool>,
-    retry: Event,
-    retries: Cell<u64>,
 }
 
 /// Polls for free space while the disk is full.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
-    loop {
-        let wanted = |store: &Store| store.stopping.get() || store.is_disk_full();
-        events
-            .space
-            .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
-            .await;
+    while let Some(full) = wait_for_work(&store, &events.space, Store::is_disk_full).await {
+        drop(full);
         tasks::sleep(RETRY_AFTER).await;
-        let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
-            return;
-        };
-        store.keep_reserve().await;
+        if let Some(store) = running(&store) {
+            store.keep_reserve().await;
+        }
     }
 }
 
 impl DiskSpace {
     pub(super) fn new(options: &StoreOptions) -> Self {
+        let reserve = options.data_dir.join(format!("reserve-{}", options.shard));
         Self {
-            reserve: options.data_dir.join(format!("reserve-{}", options.shard)),
-            last_reserve: options
-                .data_dir
-                .join(format!("reserve-{}.last", options.shard)),
+            last_reserve: reserve.with_extension("last"),
+            reserve,
             full: Cell::default(),
-            watched: Cell::default(),
-            retry: Event::default(),
-            retries: Cell::default(),
         }
     }
 }
@@ -108,18 +95,7 @@ impl Store {
         if self.closing.get() && without_reserve {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        let seen = self.disk_space.retries.get();
-        if self.disk_space.watched.replace(true) {
-            self.disk_space
-                .retry
-                .until(|| self.disk_space.retries.get() > seen)
-                .await;
-            return Ok(());
-        }
         tasks::sleep(RETRY_AFTER).await;
-        self.disk_space.watched.set(false);
-        self.disk_space.retries.set(seen + 1);
-        self.disk_space.retry.notify();
         Ok(())
     }
 

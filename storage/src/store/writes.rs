@@ -9,7 +9,6 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use super::write_counts::{Purpose, WriteCounts};
@@ -17,6 +16,7 @@ use crate::scheduler::{
     Completion, DiskScheduler, FairQueue, INTERVAL, LARGE_COMMIT_BYTES_MIN, Permit,
     WRITE_OVERHEAD_BYTES, Waiter, operations_of,
 };
+use runtime::event::Event;
 use runtime::histogram::DurationHistogram;
 use runtime::{clock, tasks};
 
@@ -44,7 +44,7 @@ pub(crate) struct Writes {
 #[derive(Debug, Default)]
 struct QueuedWrite {
     permit: RefCell<Option<Permit>>,
-    waker: RefCell<Option<Waker>>,
+    granted: Event,
 }
 
 /// While this guard exists, no write of the store waits for a rate of operations.
@@ -117,13 +117,16 @@ impl Writes {
             tasks::spawn(Rc::clone(self).dispatch()).detach();
         }
         let arrival = clock::latest();
-        let permit = poll_fn(|context| {
-            write.waker.replace(Some(context.waker().clone()));
-            write.permit.take().map_or(Poll::Pending, Poll::Ready)
-        })
-        .await;
-        self.scheduler.queue_waited(arrival, clock::latest());
-        permit
+        loop {
+            if let Some(permit) = write.permit.take() {
+                self.scheduler.queue_waited(arrival, clock::latest());
+                return permit;
+            }
+            write
+                .granted
+                .until(|| write.permit.borrow().is_some())
+                .await;
+        }
     }
 
     /// Takes one turn on the disk after the other, until the queue is empty.
@@ -142,9 +145,7 @@ impl Writes {
             let mut turn = self.enter(&self.queue_waiter, turn_bytes).await;
             for (bytes, write) in writes.drain(..) {
                 write.permit.replace(Some(turn.split_off(bytes)));
-                if let Some(waker) = write.waker.take() {
-                    waker.wake();
-                }
+                write.granted.notify();
             }
         }
         self.is_dispatching.set(false);

@@ -15,11 +15,12 @@ use std::path::Path;
 use std::rc::Rc;
 
 use async_lock::Semaphore;
+use bytes::Bytes;
 
 use crate::log::Log;
 use crate::log::directory;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
-use crate::log::segment::PageWrite;
+use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
 use crate::log::writing::disk::{SegmentWriter, write_at, write_file, write_file_over};
 use runtime::ring::FileOptions;
@@ -53,9 +54,9 @@ pub(in crate::log) struct Captured {
 
 /// The small files of a recovery point.
 #[derive(Debug)]
-struct PointFiles {
-    snapshot: Vec<u8>,
-    index: IndexPart,
+pub(super) struct PointFiles {
+    snapshot: Bytes,
+    pub(super) index: IndexPart,
     aborted: IndexPart,
 }
 
@@ -212,9 +213,10 @@ impl Log {
     fn capture_now(&self, state: &mut State) -> Captured {
         state.listed.dirty = false;
         let point = state.end_point();
-        let files = self
-            .wants_recovery_point(state)
-            .then(|| PointFiles::capture(&point, state));
+        let files = self.wants_recovery_point(state).then(|| {
+            let snapshot = state.encode_snapshot(&point);
+            PointFiles::new(snapshot.into(), state.active())
+        });
         let writer = self.writer_in(state, point.segment_base);
         let rest = state.active().take_rest(&self.store.pool);
         if rest.is_some() {
@@ -231,15 +233,11 @@ impl Log {
     /// Writes a capture. The captured pages go first, because they cannot be taken again; every
     /// later step can be retried.
     async fn save(self: &Rc<Self>, captured: Captured, writes: &Semaphore) -> io::Result<()> {
-        let Captured {
-            point,
-            writer,
-            rest,
-            files,
-        } = captured;
+        let Captured { point, writer, .. } = captured;
         let base = point.segment_base;
         let turn = writes.acquire().await;
-        self.write_out(base, point.position, &writer, rest).await?;
+        self.write_out(base, point.position, &writer, captured.rest)
+            .await?;
         drop(turn);
         self.seal_before(base).await?;
         let store = &self.store;
@@ -247,36 +245,36 @@ impl Log {
             self.fail(&format!("sync of segment {base}: {error}"));
             return Err(error);
         }
-        match files {
-            Some(files) => self.save_point(&point, files).await,
-            None => {
-                let mut state = self.state.borrow_mut();
-                state.note = Note::Synced(point);
-                state.note_repeats = 0;
-                Ok(())
-            }
+        if let Some(files) = captured.files {
+            store.writes.wait_for_budget(POINT_OPERATIONS).await;
+            return self.save_point(base, &point, &files).await;
         }
+        let mut state = self.state.borrow_mut();
+        state.note = Note::Synced(point);
+        state.note_repeats = 0;
+        Ok(())
     }
 
-    /// Writes the small files of a recovery point. The segments are already synced up to it.
-    async fn save_point(&self, point: &RecoveryPoint, files: PointFiles) -> io::Result<()> {
-        let PointFiles {
-            snapshot,
-            index,
-            aborted,
-        } = files;
-        let base = point.segment_base;
-        self.store.writes.wait_for_budget(POINT_OPERATIONS).await;
+    /// Writes the small files of a recovery point in or at the end of segment `base`, which is already synced up to it.
+    pub(super) async fn save_point(
+        &self,
+        base: i64,
+        point: &RecoveryPoint,
+        files: &PointFiles,
+    ) -> io::Result<()> {
+        let PointFiles { index, aborted, .. } = files;
         let _using = self.dir.enter()?;
-        self.save_index(base, &index, None).await?;
-        self.save_aborted(base, &aborted).await?;
+        let is_sealed = base != point.segment_base;
+        let file_bytes = is_sealed.then(|| index.position + index.bytes.len() as u64);
+        self.save_index(base, index, file_bytes).await?;
+        self.save_aborted(base, aborted).await?;
         let has_epochs = self.save_epochs().await?;
         if has_epochs || index.is_new() || aborted.is_new() {
             // Recovery does not rescan what a recovery point covers, so these files must be durable
             // before the snapshot.
             self.store.ring.sync_dir(&self.dir.path).await?;
         }
-        self.save_snapshot(point, &snapshot).await
+        self.save_snapshot(point, &files.snapshot).await
     }
 
     /// Writes the leader epoch checkpoint if it is out of date, and returns whether it did. The
@@ -408,13 +406,11 @@ impl Log {
 }
 
 impl PointFiles {
-    fn capture(point: &RecoveryPoint, state: &mut State) -> Self {
-        let snapshot = state.encode_snapshot(point);
-        let active = state.active();
+    pub(super) fn new(snapshot: Bytes, segment: &Segment) -> Self {
         Self {
             snapshot,
-            index: active.unsaved_index(),
-            aborted: active.unsaved_aborted(),
+            index: segment.unsaved_index(),
+            aborted: segment.unsaved_aborted(),
         }
     }
 }

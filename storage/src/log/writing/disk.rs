@@ -6,13 +6,12 @@
 //! it waits for one (`ring::shortage`).
 
 use std::cell::{Cell, RefCell};
-use std::future::poll_fn;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
-use std::task::Poll;
 
 use async_lock::Semaphore;
+use futures_util::future::join_all;
 
 use crate::disk_account::Reservation;
 use crate::log::directory;
@@ -206,7 +205,9 @@ impl SegmentWriter {
         let write_piece = |Piece { slices, offset }| async move {
             (self.write_piece(store, &slices, start, offset, purpose)).await
         };
-        complete_all(pieces.into_iter().map(write_piece)).await
+        // Every piece must end before an error is returned.
+        let written = join_all(pieces.into_iter().map(write_piece)).await;
+        written.into_iter().collect()
     }
 
     /// Writes the piece at `offset` within a write that begins at `start`.
@@ -284,29 +285,6 @@ impl SegmentWriter {
         store.writes.count(1);
         store.ring.sync_data(&file).await
     }
-}
-
-/// Runs the writes concurrently. Returns the first error when all have ended.
-async fn complete_all(
-    writes: impl Iterator<Item = impl Future<Output = io::Result<()>>>,
-) -> io::Result<()> {
-    let mut running: Vec<_> = writes.map(Box::pin).collect();
-    let mut first_error = None;
-    poll_fn(|context| {
-        running.retain_mut(|write| match write.as_mut().poll(context) {
-            Poll::Ready(written) => {
-                first_error = first_error.take().or_else(|| written.err());
-                false
-            }
-            Poll::Pending => true,
-        });
-        if running.is_empty() {
-            Poll::Ready(first_error.take().map_or(Ok(()), Err))
-        } else {
-            Poll::Pending
-        }
-    })
-    .await
 }
 
 /// Writes a small file atomically: under a temporary name, synced, then renamed. The caller syncs

@@ -4,21 +4,18 @@
 use std::io;
 use std::rc::Rc;
 
-use bytes::Bytes;
-
 use crate::log::Log;
 use crate::log::producer_state::snapshot::RecoveryPoint;
 use crate::log::segment::{PageWrite, Stage};
-use crate::log::writing::checkpoint::{IndexPart, offline_error};
+use crate::log::writing::checkpoint::{PointFiles, offline_error};
+use crate::log::writing::disk::SegmentWriter;
 
 /// What sealing a segment writes.
 struct Complete {
-    writer: Rc<crate::log::writing::disk::SegmentWriter>,
+    writer: Rc<SegmentWriter>,
     bytes: u64,
     end_offset: i64,
-    snapshot: Bytes,
-    index: IndexPart,
-    aborted: IndexPart,
+    files: PointFiles,
     rest: Option<PageWrite>,
 }
 
@@ -69,33 +66,15 @@ impl Log {
                     .is_none_or(|segment| segment.pending() == 0)
         };
         self.changed.until(gathered).await;
-        let Some(complete) = self.take_complete(base) else {
-            return Err(offline_error());
-        };
-        let Complete {
-            writer,
-            bytes,
-            end_offset,
-            snapshot,
-            index,
-            aborted,
-            rest,
-        } = complete;
-        self.write_out(base, bytes, &writer, rest).await?;
-        if let Err(error) = writer.finish(&self.store, bytes).await {
+        let complete = self.take_complete(base).ok_or_else(offline_error)?;
+        let Complete { writer, bytes, .. } = &complete;
+        self.write_out(base, *bytes, writer, complete.rest).await?;
+        if let Err(error) = writer.finish(&self.store, *bytes).await {
             self.fail(&format!("sync of segment {base}: {error}"));
             return Err(error);
         }
-        let _using = self.dir.enter()?;
-        let index_bytes = index.position + index.bytes.len() as u64;
-        self.save_index(base, &index, Some(index_bytes)).await?;
-        self.save_aborted(base, &aborted).await?;
-        let has_epochs = self.save_epochs().await?;
-        if has_epochs || index.is_new() || aborted.is_new() {
-            self.store.ring.sync_dir(&self.dir.path).await?;
-        }
-        self.save_snapshot(&RecoveryPoint::at_roll(end_offset), &snapshot)
-            .await?;
+        let point = RecoveryPoint::at_roll(complete.end_offset);
+        self.save_point(base, &point, &complete.files).await?;
         if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
             let max_timestamp = segment.index.max_timestamp();
             segment.stage = Stage::Sealed {
@@ -120,24 +99,18 @@ impl Log {
         let Stage::Closing { snapshot, .. } = &segment.stage else {
             return None;
         };
-        let snapshot = snapshot.clone();
-        let aborted = segment.unsaved_aborted();
-        let mut index = segment.unsaved_index();
-        index
-            .bytes
-            .extend(segment.index.encode_end(end_offset, base));
+        let mut files = PointFiles::new(snapshot.clone(), segment);
+        let index_end = segment.index.encode_end(end_offset, base);
+        files.index.bytes.extend(index_end);
         let rest = segment.take_rest(&self.store.pool);
         if rest.is_some() {
             writer.begin_rest();
         }
-        let bytes = segment.appended;
         Some(Complete {
             writer,
-            bytes,
+            bytes: segment.appended,
             end_offset,
-            snapshot,
-            index,
-            aborted,
+            files,
             rest,
         })
     }
