@@ -246,7 +246,7 @@ impl Log {
     /// # Errors
     /// The offset is not in the log.
     pub fn read_tail(&self, request: &ReadRequest) -> Result<Option<LogSlice>, ReadError> {
-        self.last_read_second.set(Some(self.store.second()));
+        self.last_read_second.set(Some(self.store.memory.second()));
         let state = self.state.borrow();
         let start = state.start_offset;
         let end = state.end_offset;
@@ -383,7 +383,7 @@ impl Log {
     /// Retries the release of blocks that could not be freed earlier.
     fn retry_block_eviction(&self) {
         let waiting = std::mem::take(&mut self.state.borrow_mut().blocks_waiting);
-        self.store.release_when_due(&self.this, waiting);
+        self.store.memory.release_when_due(&self.this, waiting);
     }
 
     /// Schedules a flush if there are whole pages that have not been written to the file.
@@ -401,6 +401,6 @@ impl Log {
 impl Drop for Log {
     fn drop(&mut self) {
         let held = self.state.get_mut().memory_bytes();
-        self.store.memory_freed(held);
+        self.store.memory.freed(held);
     }
 }

@@ -55,7 +55,8 @@ impl Store {
         {
             0
         } else {
-            self.open_logs()
+            self.logs
+                .open()
                 .iter()
                 .map(|log| log.unallocated_bytes())
                 .sum()

@@ -245,7 +245,7 @@ impl Store {
             let _checkpointing = self.checkpoints.running.acquire().await;
             // Keep these logs alive: the journal still needs them, and some have no other owner.
             let _dirty = self.dirty.logs.take();
-            for_each(self.open_logs(), |log, writes| async move {
+            for_each(self.logs.open(), |log, writes| async move {
                 log.close(&writes).await
             })
             .await

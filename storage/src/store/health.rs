@@ -21,7 +21,7 @@ impl Store {
         if self.failed.get() || !self.faults.has_offline_log.get() {
             return self.failed.get();
         }
-        let mut offline = self.open_logs();
+        let mut offline = self.logs.open();
         offline.retain(|log| log.is_offline());
         self.faults.has_offline_log.set(!offline.is_empty());
         offline.iter().any(|log| !log.is_directory_missing())
@@ -41,8 +41,8 @@ impl Store {
 
     /// The partitions for which [`crate::log::Log::report_corruption`] was called since the last call.
     pub fn take_corrupt(&self) -> BTreeSet<PartitionId> {
-        if self.shared_files().take_failure() {
-            for log in self.open_logs() {
+        if self.open_files.shared.take_failure() {
+            for log in self.logs.open() {
                 log.report_failed_files();
             }
         }

@@ -321,7 +321,7 @@ impl Store {
             "shard {}: storage fenced, its partitions are offline: {why}",
             self.options.shard
         );
-        for log in self.open_logs() {
+        for log in self.logs.open() {
             log.fail(why);
         }
         // Nothing more will be written.

@@ -109,7 +109,7 @@ impl Store {
     }
 
     fn producers_count(&self) -> usize {
-        let logs = self.open_logs();
+        let logs = self.logs.open();
         logs.iter().map(|log| log.producers_count()).sum()
     }
 
@@ -122,7 +122,7 @@ impl Store {
         }
         let step = producers_max / EVICTED_ONE_IN;
         limit.room.set(step);
-        let logs = self.open_logs();
+        let logs = self.logs.open();
         let mut writes = Vec::with_capacity(count);
         for log in &logs {
             writes.extend(log.producers_mut().evictable());

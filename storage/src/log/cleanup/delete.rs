@@ -25,7 +25,7 @@ impl Log {
             segment.files.retire();
         }
         // A corruption report must not be attributed to this partition's next log.
-        let mut corrupt = self.store.corrupt.borrow_mut();
+        let mut corrupt = self.store.faults.corrupt.borrow_mut();
         corrupt.remove(&self.id.partition_id());
     }
 
@@ -44,7 +44,7 @@ impl Log {
         // Unlist before the rename. The metadata log already records the topic's deletion.
         self.store.unlist(&self.id).await;
         let store = Rc::clone(&self.store);
-        let _turn = self.store.deleting.acquire().await;
+        let _turn = self.store.file_work.deleting.acquire().await;
         let _locked = self
             .store
             .options

@@ -249,7 +249,7 @@ impl Log {
             return 0;
         }
         let held = dropped.iter().map(|segment| segment.tail.memory_bytes());
-        self.store.memory_freed(held.sum());
+        self.store.memory.freed(held.sum());
         self.check_invariants();
         let mut files = Vec::new();
         let Ok(_using) = self.dir.enter() else {

@@ -59,7 +59,7 @@ impl Log {
         if completed.is_ok() {
             let replaced = replace(&mut self.state.borrow_mut(), &group);
             let held = replaced.iter().map(|segment| segment.tail.memory_bytes());
-            self.store.memory_freed(held.sum());
+            self.store.memory.freed(held.sum());
         }
         self.swaps.set(self.swaps.get() + 1);
         self.swapping.set(false);

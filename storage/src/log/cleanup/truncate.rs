@@ -360,8 +360,8 @@ impl Log {
             state.unsettled.truncate(state.end_offset);
             std::mem::replace(current, state)
         };
-        self.store.memory_freed(before.memory_bytes());
-        self.store.memory_taken(self, memory);
+        self.store.memory.freed(before.memory_bytes());
+        self.store.memory.taken(self, memory);
         self.store.producers_added(self.producers_count());
         self.reset_watermarks();
         self.check_invariants();

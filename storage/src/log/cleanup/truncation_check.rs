@@ -53,6 +53,7 @@ impl Log {
             .unwrap_or_default();
         let begin = index.entries().last().unwrap_or(&IndexEntry::START);
         let _turn = store
+            .file_work
             .scans
             .turn(positions.end.saturating_sub(positions.start))
             .await;

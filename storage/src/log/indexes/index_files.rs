@@ -142,7 +142,7 @@ impl Log {
 
     /// Replaces a corrupt or missing index file with a coarse index in memory.
     async fn rebuild_index(&self, segment: SegmentRef) -> Result<(), ReadError> {
-        let _only_one = self.store.rebuilding_index.acquire().await;
+        let _only_one = self.store.file_work.rebuilding_index.acquire().await;
         let (is_rebuilt, bytes) = self.with_segment(segment, |segment| {
             let first_in_memory = segment.index.entries().first();
             let bytes = first_in_memory.map_or(segment.appended, |entry| entry.position.into());
@@ -290,7 +290,7 @@ pub(in crate::log) async fn read_last_entries(
         let skipped = (file_bytes / index::ENTRY_BYTES).saturating_sub(wanted);
         let position = skipped * index::ENTRY_BYTES;
         let bytes = file_bytes - position;
-        let _turn = store.scans.turn(bytes as u64).await;
+        let _turn = store.file_work.scans.turn(bytes as u64).await;
         let block = store.pool.allocate(bytes);
         let stored = ring.read_at(&file, block, bytes, position as u64).await?;
         let index = Index::decode(stored.as_slice(), base, covered);

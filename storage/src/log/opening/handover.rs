@@ -52,9 +52,9 @@ impl Log {
         release: impl FnOnce() -> Result<T, E>,
     ) -> Result<(ClosedLog, T), E> {
         let truncations = self.truncations.get();
-        self.store.is_handing_over.set(true);
+        self.store.checkpoints.is_handing_over.set(true);
         let left = self.leave_journal().await;
-        self.store.is_handing_over.set(false);
+        self.store.checkpoints.is_handing_over.set(false);
         left.map_err(io::Error::other)?;
         let _maintenance = self.maintenance.acquire().await;
         let _saving = self.saving_offsets.acquire().await;
@@ -75,7 +75,7 @@ impl Log {
         let before = self.state.borrow().memory_bytes();
         while self.release_oldest().is_some() {}
         let freed = before - self.state.borrow().memory_bytes();
-        self.store.memory_freed(freed);
+        self.store.memory.freed(freed);
         self.state.borrow_mut().active().leave_tail_to_readers();
         // A scrub in progress must not take the next owner's changes for corruption.
         self.swaps.update(|count| count + 1);

@@ -310,7 +310,7 @@ impl Move {
         let log = &self.log;
         let before = log.state.borrow().memory_bytes();
         while log.release_oldest().is_some() {}
-        log.store.memory_freed(before);
+        log.store.memory.freed(before);
         log.store.unregister(log);
         log.store.replace(Rc::clone(&self.target));
         let dir = PartitionDir::new(&self.target, target_dir, log.id.clone(), true);
@@ -324,7 +324,7 @@ impl Move {
             state.memory_bytes()
         };
         self.target.register(log);
-        self.target.memory_taken(log, memory);
+        self.target.memory.taken(log, memory);
         // Make readers reopen their files, and invalidate any compaction in progress.
         log.swaps.update(|count| count + 1);
         log.truncations.update(|count| count + 1);

@@ -133,7 +133,7 @@ impl Log {
         }
         let memory = state.memory_bytes();
         let log = Self::from_state(store, id, config, state, true);
-        store.memory_taken(&log, memory);
+        store.memory.taken(&log, memory);
         Ok(log)
     }
 }
@@ -145,7 +145,7 @@ pub(in crate::log) async fn load_state(
     rules: &LoadRules,
 ) -> Result<State, OpenError> {
     let io = OpenError::io(dir);
-    let load_time_ms = store.load_time_ms();
+    let load_time_ms = store.producer_limit.load_time_ms();
     let mut loaded = load(store, dir, rules).await?;
     loaded.producers.estimate_last_writes(load_time_ms);
     let loaded = loaded.settle(store, dir).await.map_err(io)?;
@@ -166,6 +166,7 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     let kept = bases.partition_point(|base| *base <= offsets.log_start);
     let first_kept = bases.get(kept.saturating_sub(1)).copied();
     let turn = store
+        .producer_limit
         .turn_to_load(snapshot_bytes(ring, dir, &snapshots))
         .await;
     let mut recovered = Snapshots::of(ring, dir, &bases, &snapshots).map_err(io)?;
@@ -412,7 +413,7 @@ impl Loaded {
         let gaps_below = self.offsets.gaps_below;
         let mut scan = TailScan::new(u64::from(begin.position), begin_offset, gaps_below);
         let unscanned = file_bytes.saturating_sub(scan.position());
-        let _turn = store.scans.turn(unscanned).await;
+        let _turn = store.file_work.scans.turn(unscanned).await;
         let mut window = Window::new(ring, &store.pool, &file, scan.position());
         let mut needed = BATCH_HEADER_BYTES;
         let reason = loop {

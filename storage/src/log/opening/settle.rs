@@ -84,7 +84,7 @@ pub(in crate::log) async fn settle_index(
     let path = directory::index_path(dir, segment.base_offset);
     let kept_bytes = segment.index.evicted_count() * index::ENTRY_BYTES;
     let (_only_one, mut bytes) = if kept_bytes > 0 {
-        let only_one = store.rebuilding_index.acquire().await;
+        let only_one = store.file_work.rebuilding_index.acquire().await;
         (Some(only_one), store.ring.read_file(&path)?)
     } else {
         (None, Vec::new())

@@ -133,7 +133,7 @@ impl Log {
         let is_newest = at == state.segments.len() - 1;
         let is_in_older_half = position - tail_start < (segment.appended - tail_start) / 2;
         if !is_newest || is_in_older_half {
-            self.store.note_late_read();
+            self.store.memory.note_late_read();
         }
         Some(self.slice_of(segment, range.start..range.end, range.end_offset))
     }
@@ -210,7 +210,7 @@ impl Log {
             return Ok(Found::NothingBefore(request.offset)); // it was truncated meanwhile
         }
         if !self.with_segment(segment, |segment| segment.is_sealed())? {
-            self.store.note_late_read();
+            self.store.memory.note_late_read();
         }
         let mut headers = Headers {
             log: self,

@@ -126,7 +126,7 @@ impl Log {
                 FileKind::Aborted => directory::txn_index_path,
             };
             let path = path_of(&self.dir.path, segment.base_offset);
-            let file = SharedFile::new(path, self.store.shared_files());
+            let file = SharedFile::new(path, &self.store.open_files.shared);
             if segment.files.is_retired || self.deleted.get() {
                 file.retire();
             } else if matches!(kind, FileKind::Records) {

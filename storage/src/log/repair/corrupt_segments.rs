@@ -41,7 +41,7 @@ impl Log {
             }
             None => segments.is_whole_log = true,
         }
-        let mut corrupt = self.store.corrupt.borrow_mut();
+        let mut corrupt = self.store.faults.corrupt.borrow_mut();
         corrupt.insert(self.id.partition_id());
     }
 
@@ -53,6 +53,7 @@ impl Log {
                 .irreplaceable
                 .insert(base);
             self.store
+                .faults
                 .corrupt
                 .borrow_mut()
                 .insert(self.id.partition_id());

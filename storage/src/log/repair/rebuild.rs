@@ -233,7 +233,7 @@ impl Rebuild<'_> {
         mut take: impl FnMut(&BatchHeader, &[u8]),
     ) -> Result<(), ScanError> {
         let (base, bytes) = (segment.offsets.start, segment.aborted.segment_bytes);
-        let _turn = self.store.scans.turn(bytes).await;
+        let _turn = self.store.file_work.scans.turn(bytes).await;
         let path = directory::segment_path(self.dir, base);
         let order = OffsetOrder::of_segment(segment.offsets.clone(), self.offsets.gaps_below);
         let mut scan =

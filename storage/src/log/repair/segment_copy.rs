@@ -211,7 +211,7 @@ impl SegmentCopy {
             segment.aborted = old.aborted;
             segment.aborted_saved = old.aborted_saved;
         }
-        log.store.memory_freed(freed);
+        log.store.memory.freed(freed);
         log.swaps.update(|count| count + 1);
     }
 

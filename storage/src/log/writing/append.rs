@@ -310,7 +310,7 @@ impl Log {
         state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
         let is_new_producer = state.producers.len() > producers_before;
         if producers_before >= config.producers_max {
-            self.store.note_log_at_producers_max();
+            self.store.producer_limit.note_log_at_producers_max();
         }
         let after = before + entry.batch.len() as u64;
         let blocks = (taken > 0).then(|| state.active().tail.blocks() - blocks_before);
@@ -356,10 +356,10 @@ impl Log {
     }
 
     fn note_new_blocks(self: &Rc<Self>, blocks: usize, bytes: usize) {
-        self.store.memory_taken(self, bytes);
+        self.store.memory.taken(self, bytes);
         if blocks > 1 {
             // Each block is evicted by a ticket of its own.
-            self.store.release_when_due(&self.this, blocks - 1);
+            self.store.memory.release_when_due(&self.this, blocks - 1);
         }
     }
 

@@ -136,7 +136,7 @@ impl Log {
         let point = state.end_point();
         let repeats = !state.failed
             && state.note == Note::Written(point)
-            && (state.note_repeats < NOTE_REPEATS || self.store.is_handing_over.get())
+            && (state.note_repeats < NOTE_REPEATS || self.store.checkpoints.is_handing_over.get())
             && self.takes_notes();
         if repeats {
             state.note_repeats = state.note_repeats.saturating_add(1);

@@ -272,7 +272,7 @@ impl Log {
     pub(crate) fn fail(&self, why: &str) {
         let failed = std::mem::replace(&mut self.state.borrow_mut().failed, true);
         if !failed && !self.deleted.get() {
-            self.store.has_offline_log.set(true);
+            self.store.faults.has_offline_log.set(true);
             tracing::error!(
                 partition = %self.id,
                 "partition fenced and offline after a storage error, a restart is needed: {why}"

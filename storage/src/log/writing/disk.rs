@@ -122,7 +122,7 @@ impl SegmentWriter {
         };
         let file = store.ring.open(&self.path(), options).await?;
         *self.file.borrow_mut() = Some(OpenFile::new(file.clone()));
-        store.note_open(&self.this);
+        store.open_files.note_open(&self.this);
         Ok(file)
     }
 

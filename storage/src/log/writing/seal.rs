@@ -24,7 +24,7 @@ impl Log {
     pub(in crate::log) fn start_sealing(self: &Rc<Self>) {
         let log = Rc::clone(self);
         runtime::tasks::spawn_background(async move {
-            let _turn = log.store.sealing.acquire().await;
+            let _turn = log.store.file_work.sealing.acquire().await;
             let _maintenance = log.maintenance.acquire().await;
             log.state.borrow_mut().listed.sealing = false;
             let active = log.state.borrow().active_base();
@@ -67,9 +67,9 @@ impl Log {
         };
         self.changed.until(gathered).await;
         let complete = self.take_complete(base).ok_or_else(offline_error)?;
-        let Complete { writer, bytes, .. } = &complete;
-        self.write_out(base, *bytes, writer, complete.rest).await?;
-        if let Err(error) = writer.finish(&self.store, *bytes).await {
+        let Complete { writer, bytes, .. } = complete;
+        self.write_out(base, bytes, &writer, complete.rest).await?;
+        if let Err(error) = writer.finish(&self.store, bytes).await {
             self.fail(&format!("sync of segment {base}: {error}"));
             return Err(error);
         }
