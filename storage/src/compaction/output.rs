@@ -57,10 +57,8 @@ impl OutputDir {
 
     async fn create_file(&self, ring: &Ring, path: &Path, direct: bool) -> io::Result<File> {
         let options = FileOptions {
-            write: true,
-            create: true,
             direct,
-            ..Default::default()
+            ..FileOptions::CREATE
         };
         let _locked = self.lock(ring).await?;
         let file = ring.open(path, options).await?;

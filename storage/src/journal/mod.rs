@@ -314,13 +314,7 @@ pub(crate) fn file_name(shard: u32) -> String {
 }
 
 pub(crate) async fn open_direct(ring: &Ring, path: &Path) -> io::Result<File> {
-    let options = FileOptions {
-        read: true,
-        write: true,
-        direct: true,
-        ..Default::default()
-    };
-    ring.open(path, options).await
+    ring.open(path, FileOptions::READ_WRITE.direct()).await
 }
 
 pub(crate) async fn read_superblock(
@@ -358,11 +352,8 @@ async fn create(
     let unfinished = path.with_extension("new");
     ring.unlink_if_there(&unfinished).await?;
     let options = FileOptions {
-        read: true,
-        write: true,
         create_new: true,
-        direct: true,
-        ..Default::default()
+        ..FileOptions::READ_WRITE.direct()
     };
     let file = ring.open(&unfinished, options).await?;
     let bytes = SUPERBLOCKS_BYTES + lap_bytes;

@@ -307,12 +307,7 @@ async fn write_segment(
     path: &Path,
     entries: &[(EntryHeader, Option<ExtentSlice>)],
 ) -> io::Result<()> {
-    let options = FileOptions {
-        write: true,
-        create: true,
-        ..Default::default()
-    };
-    let file = ring.open(path, options).await?;
+    let file = ring.open(path, FileOptions::CREATE).await?;
     let missing = &entries[entries.partition_point(|(_, bytes)| bytes.is_none())..];
     for run in missing.chunk_by(|(a, _), (b, _)| a.end_position() == b.byte_position) {
         let bytes = run.iter().filter_map(|(_, bytes)| bytes.clone());

@@ -193,13 +193,8 @@ struct Copy {
 impl Copy {
     async fn create(ring: &Ring, pool: &ExtentPool, to: &Path) -> std::io::Result<Self> {
         let unfinished = unfinished(to);
-        let options = FileOptions {
-            write: true,
-            create: true,
-            ..Default::default()
-        };
         Ok(Self {
-            file: ring.open(&unfinished, options).await?,
+            file: ring.open(&unfinished, FileOptions::CREATE).await?,
             ring: ring.clone(),
             pool: pool.clone(),
             unfinished,

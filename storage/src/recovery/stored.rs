@@ -35,12 +35,7 @@ async fn clear_of_segment(
     path: &Path,
     mut entries: &mut [(EntryHeader, Option<ExtentSlice>)],
 ) -> io::Result<()> {
-    let options = FileOptions {
-        read: true,
-        direct: true,
-        ..Default::default()
-    };
-    let file = ring.open(path, options).await?;
+    let file = ring.open(path, FileOptions::READ.direct()).await?;
     if !file.is_direct() {
         return Ok(()); // the page cache may have bytes whose write has failed
     }

@@ -245,13 +245,8 @@ impl Store {
         if let Some(open) = &*self.inventory.file.borrow() {
             return Ok(open.clone());
         }
-        let options = FileOptions {
-            write: true,
-            create: true,
-            ..Default::default()
-        };
         let path = shard_path(&self.options.data_dir, self.options.shard);
-        let file = self.ring.open(&path, options).await?;
+        let file = self.ring.open(&path, FileOptions::CREATE).await?;
         self.ring.sync_dir(&self.options.data_dir).await?;
         let end = self.ring.file_len(&file)?;
         *self.inventory.file.borrow_mut() = Some((file.clone(), end));

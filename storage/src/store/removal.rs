@@ -100,11 +100,7 @@ async fn shorten(ring: &Ring, path: &Path) -> io::Result<()> {
     if bytes <= STEP_BYTES || !ring.features().has(Feature::Truncate) {
         return Ok(());
     }
-    let options = FileOptions {
-        write: true,
-        ..Default::default()
-    };
-    let file = ring.open(path, options).await?;
+    let file = ring.open(path, FileOptions::WRITE).await?;
     if !ring.is_open_once(&file) || ring.has_other_name(&file) {
         return Ok(());
     }

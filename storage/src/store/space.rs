@@ -128,12 +128,7 @@ impl Store {
             if !self.ring.exists(reserve) && self.free_bytes() < bytes + LEFT_BYTES_MIN {
                 return Err(StoreError::Io(io::ErrorKind::StorageFull.into()));
             }
-            let options = FileOptions {
-                write: true,
-                create: true,
-                ..Default::default()
-            };
-            let file = self.ring.open(reserve, options).await?;
+            let file = self.ring.open(reserve, FileOptions::CREATE).await?;
             self.ring.allocate(&file, 0, bytes).await?;
         }
         Ok(())

@@ -80,6 +80,40 @@ pub struct FileOptions {
 }
 
 impl FileOptions {
+    /// Reads an existing file.
+    pub const READ: Self = Self {
+        read: true,
+        write: false,
+        create: false,
+        create_new: false,
+        direct: false,
+    };
+    /// Writes an existing file.
+    pub const WRITE: Self = Self {
+        read: false,
+        write: true,
+        ..Self::READ
+    };
+    /// Reads and writes an existing file.
+    pub const READ_WRITE: Self = Self {
+        write: true,
+        ..Self::READ
+    };
+    /// Writes a file, and creates it if it is missing. An existing file keeps its content.
+    pub const CREATE: Self = Self {
+        create: true,
+        ..Self::WRITE
+    };
+
+    /// Returns the same options for I/O that bypasses the page cache.
+    #[must_use]
+    pub const fn direct(self) -> Self {
+        Self {
+            direct: true,
+            ..self
+        }
+    }
+
     fn flags(self) -> i32 {
         let mut flags = match (self.read, self.write) {
             (true, true) => libc::O_RDWR,

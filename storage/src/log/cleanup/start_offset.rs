@@ -145,7 +145,7 @@ impl Log {
         ring.sync_dir(&self.dir.path).await?;
         // Sync the file too. Just after a file system failure, xfs reports a directory sync as
         // successful although the new name is lost; a file sync reports the error.
-        let file = ring.open(&path, FileOptions::default()).await?;
+        let file = ring.open(&path, FileOptions::READ).await?;
         ring.sync_all(&file).await
     }
 }

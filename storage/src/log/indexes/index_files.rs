@@ -284,7 +284,7 @@ pub(in crate::log) async fn read_last_entries(
 ) -> io::Result<(Index, Vec<u8>)> {
     let (ring, path) = (&store.ring, &directory::index_path(dir, base));
     let file_bytes = to_usize(ring.file_info(path)?.bytes);
-    let file = ring.open(path, FileOptions::default()).await?;
+    let file = ring.open(path, FileOptions::READ).await?;
     let mut wanted = LAST_ENTRIES;
     loop {
         let skipped = (file_bytes / index::ENTRY_BYTES).saturating_sub(wanted);

@@ -80,13 +80,7 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(self.unreadable(error)),
             opened => opened.map_err(MoveError::Io),
         }?;
-        let options = FileOptions {
-            write: true,
-            create: true,
-            direct: true,
-            ..FileOptions::default()
-        };
-        let to = ring.open(&self.to, options).await?;
+        let to = ring.open(&self.to, FileOptions::CREATE.direct()).await?;
         let bytes = ring.file_len(&from)?.min(bytes_max);
         let mut digest = Digest::default();
         while digest.bytes < bytes {

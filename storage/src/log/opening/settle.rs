@@ -52,11 +52,7 @@ pub(in crate::log) async fn make_durable(
     path: &Path,
     truncate_at: Option<u64>,
 ) -> io::Result<()> {
-    let options = FileOptions {
-        write: true,
-        ..Default::default()
-    };
-    let file = ring.open(path, options).await?;
+    let file = ring.open(path, FileOptions::WRITE).await?;
     if let Some(bytes) = truncate_at {
         if ring.has_other_name(&file) {
             return durable_file::replace_by_part(path, bytes);
@@ -112,7 +108,7 @@ pub(in crate::log) async fn settle_aborted(
     let path = directory::txn_index_path(dir, segment.base_offset);
     if is_same {
         // A killed process may have left it in the page cache alone.
-        let file = ring.open(&path, FileOptions::default()).await?;
+        let file = ring.open(&path, FileOptions::READ).await?;
         ring.sync_all(&file).await?;
     } else if bytes.is_empty() {
         ring.unlink(&path).await?;

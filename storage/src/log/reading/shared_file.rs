@@ -296,7 +296,7 @@ impl SharedFile {
         if let Some(file) = self.state().open_file()? {
             return Ok(file);
         }
-        let opened = ring.open(&self.path, FileOptions::default()).await;
+        let opened = ring.open(&self.path, FileOptions::READ).await;
         let mut state = self.state();
         if let Some(file) = state.open_file()? {
             return Ok(file);

@@ -37,11 +37,7 @@ impl ScanLimit {
 
 /// Opens a file for reads that bypass the page cache.
 pub(in crate::log) async fn open_direct(ring: &Ring, path: &Path) -> io::Result<File> {
-    let options = FileOptions {
-        direct: true,
-        ..FileOptions::default()
-    };
-    ring.open(path, options).await
+    ring.open(path, FileOptions::READ.direct()).await
 }
 
 /// The buffered part of a file that is being scanned.

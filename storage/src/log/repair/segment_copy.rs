@@ -242,14 +242,9 @@ impl SegmentCopy {
     }
 
     async fn create_file(&self) -> io::Result<File> {
-        let options = FileOptions {
-            write: true,
-            create: true,
-            ..Default::default()
-        };
         let (ring, path) = (&self.log.store.ring, self.copy_path());
         ring.unlink_if_there(&path).await?;
-        ring.open(&path, options).await
+        ring.open(&path, FileOptions::CREATE).await
     }
 
     fn check_current(&self) -> Result<(), CopyError> {

@@ -363,12 +363,7 @@ impl Log {
             return Ok(());
         }
         let store = &self.store;
-        let options = FileOptions {
-            write: true,
-            create: true,
-            ..Default::default()
-        };
-        let file = store.ring.open(path, options).await?;
+        let file = store.ring.open(path, FileOptions::CREATE).await?;
         write_at(&store.ring, &store.pool, &file, &part.bytes, part.position).await?;
         if let Some(bytes) = file_bytes {
             store.ring.truncate(&file, bytes).await?;

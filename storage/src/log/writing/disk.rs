@@ -114,11 +114,8 @@ impl SegmentWriter {
             return Ok(file);
         }
         let options = FileOptions {
-            read: true,
-            write: true,
             create: !self.made.get(),
-            direct: true,
-            ..Default::default()
+            ..FileOptions::READ_WRITE.direct()
         };
         let file = store.ring.open(&self.path(), options).await?;
         *self.file.borrow_mut() = Some(OpenFile::new(file.clone()));
@@ -307,16 +304,11 @@ pub(crate) async fn write_file_over(
     path: &Path,
     bytes: &[u8],
 ) -> io::Result<()> {
-    let options = FileOptions {
-        write: true,
-        create: true,
-        ..Default::default()
-    };
-    let mut file = ring.open(unfinished, options).await?;
+    let mut file = ring.open(unfinished, FileOptions::CREATE).await?;
     if ring.has_other_name(&file) {
         // The spare file is hard-linked, for example from a backup, so do not overwrite it.
         ring.unlink(unfinished).await?;
-        file = ring.open(unfinished, options).await?;
+        file = ring.open(unfinished, FileOptions::CREATE).await?;
     }
     if ring.file_len(&file)? > 0 {
         ring.truncate(&file, 0).await?;
