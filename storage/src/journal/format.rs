@@ -9,6 +9,7 @@ use std::mem::offset_of;
 use std::ops::Range;
 
 use protocol::checksum::crc32c_append;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 use zerocopy::little_endian::{I32, I64, U32, U64};
@@ -329,10 +330,10 @@ impl EntryHeader {
         self.append_offset == self.end_offset
     }
 
-    /// Whether it carries something of this partition.
+    /// The partition that the entry belongs to.
     #[must_use]
-    pub fn is_of(&self, topic_id: Uuid, partition: i32) -> bool {
-        self.topic_id == topic_id && self.partition == partition
+    pub fn partition_id(&self) -> PartitionId {
+        PartitionId::new(self.topic_id, self.partition)
     }
 
     /// The whole append is in the entry.

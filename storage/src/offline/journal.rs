@@ -146,9 +146,8 @@ impl JournalFile {
 
     /// Drops the entries of these partitions.
     fn forget(&mut self, partitions: &BTreeSet<PartitionId>) {
-        let id_of = |entry: &Entry| PartitionId::new(entry.header.topic_id, entry.header.partition);
         for commit in &mut self.commits {
-            let is_kept = |entry: &Entry| !partitions.contains(&id_of(entry));
+            let is_kept = |entry: &Entry| !partitions.contains(&entry.header.partition_id());
             commit.entries.retain(is_kept);
         }
     }
@@ -284,7 +283,7 @@ impl Journals {
         let DirectoryTopic::Is(topic_id) = files.topic_id else {
             return patches;
         };
-        let appends = self.entries_of(topic_id, files.partition);
+        let appends = self.entries_of(PartitionId::new(topic_id, files.partition));
         for (journal, entry) in appends.filter(|(_, entry)| !entry.header.is_note()) {
             patches
                 .entry(entry.header.segment_base)
@@ -302,7 +301,7 @@ impl Journals {
     /// The durable end of one partition according to the journals.
     pub(super) fn durable_end(&self, topic_id: Uuid, partition: i32) -> DurableEnd {
         let mut durable = DurableEnd::default();
-        for (journal, entry) in self.entries_of(topic_id, partition) {
+        for (journal, entry) in self.entries_of(PartitionId::new(topic_id, partition)) {
             if !journal.superblock.relaxed || entry.header.is_note() {
                 durable.note(&entry.header);
             }
@@ -310,15 +309,11 @@ impl Journals {
         durable
     }
 
-    fn entries_of(
-        &self,
-        topic_id: Uuid,
-        partition: i32,
-    ) -> impl Iterator<Item = (&JournalFile, &Entry)> {
+    fn entries_of(&self, id: PartitionId) -> impl Iterator<Item = (&JournalFile, &Entry)> {
         let entries = self.journals.iter().flat_map(|journal| {
             let commits = journal.commits.iter();
             commits.flat_map(move |commit| commit.entries.iter().map(move |entry| (journal, entry)))
         });
-        entries.filter(move |(_, entry)| entry.header.is_of(topic_id, partition))
+        entries.filter(move |(_, entry)| entry.header.partition_id() == id)
     }
 }

@@ -18,7 +18,9 @@ use super::journal::{JournalFile, Journals};
 use super::partition_files::{PartitionFiles, partitions_in};
 use super::repair::KEPT_DIR;
 use crate::durable_file::{publish, sync_directory};
-use crate::journal::format::{COMMIT_HEADER_BYTES, CommitHeader, PAGE_BYTES, Superblock};
+use crate::journal::format::{
+    COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, PAGE_BYTES, Superblock,
+};
 use crate::journal::new_incarnation;
 use crate::log::DirectoryTopic;
 use crate::recovery::{SALVAGE_SHARD, salvage};
@@ -120,9 +122,7 @@ fn partitions_of(journal: &JournalFile) -> BTreeSet<PartitionId> {
     let whole = journal.commits.iter().flat_map(|commit| &commit.entries);
     let corrupt = journal.corruption.iter().flat_map(|damage| &damage.held);
     let headers = whole.map(|entry| &entry.header).chain(corrupt);
-    headers
-        .map(|header| PartitionId::new(header.topic_id, header.partition))
-        .collect()
+    headers.map(EntryHeader::partition_id).collect()
 }
 
 /// Writes a journal with the same commits, durably, under its name.

@@ -224,16 +224,14 @@ impl<'a> RecoveryInventory<'a> {
     /// Whether a journal entry is still valid. A note of an earlier startup is not if the log has
     /// been truncated since.
     pub(super) fn counts(&self, journal: &Path, entry: &EntryHeader) -> bool {
-        let id = PartitionId::new(entry.topic_id, entry.partition);
-        !is_notes(journal) || !self.inventory.removed.contains(&id)
+        !is_notes(journal) || !self.inventory.removed.contains(&entry.partition_id())
     }
 
     /// Returns the sorted partitions, each with the durable end from its note.
     pub(super) fn into_listed(self, notes: &[EntryHeader]) -> Arc<[ListedPartition]> {
         let mut ends: BTreeMap<PartitionId, DurableEnd> = BTreeMap::new();
         for note in notes {
-            let id = PartitionId::new(note.topic_id, note.partition);
-            ends.entry(id).or_default().note(note);
+            ends.entry(note.partition_id()).or_default().note(note);
         }
         let listed = self.inventory.listed.into_keys().map(|id| ListedPartition {
             id,

@@ -213,8 +213,7 @@ async fn keep_entries(
         let to = salvage::path(data_dir, SALVAGE_SHARD, number);
         let journal = &scan.path;
         let wanted = |entry: &EntryHeader| {
-            offline.contains_key(&PartitionId::new(entry.topic_id, entry.partition))
-                && recovery_inventory.counts(journal, entry)
+            offline.contains_key(&entry.partition_id()) && recovery_inventory.counts(journal, entry)
         };
         let copied = salvage::copy(ring, pool, journal, &to, scan.sequence, wanted).await?;
         number += copied.min(1);

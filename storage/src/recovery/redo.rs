@@ -153,7 +153,7 @@ impl<'a> Redo<'a> {
 
     fn hold(&mut self, header: &EntryHeader, bytes: ExtentSlice, is_relaxed: bool) {
         self.report.entries += 1;
-        let id = PartitionId::new(header.topic_id, header.partition);
+        let id = header.partition_id();
         self.held.entry(id).or_default().push(HeldEntry {
             header: *header,
             bytes,

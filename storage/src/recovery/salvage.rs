@@ -145,9 +145,7 @@ pub(crate) async fn drop_entries(
     data_dir: &Path,
     partitions: &[PartitionId],
 ) -> Result<(), RecoveryError> {
-    let is_kept = |entry: &EntryHeader| {
-        !partitions.contains(&PartitionId::new(entry.topic_id, entry.partition))
-    };
+    let is_kept = |entry: &EntryHeader| !partitions.contains(&entry.partition_id());
     for path in list(ring, data_dir)? {
         let sources = slice::from_ref(&path);
         if !filter(ring, pool, sources, |_| path.clone(), is_kept).await? {

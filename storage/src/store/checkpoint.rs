@@ -224,7 +224,7 @@ impl Store {
         let to = salvage::path(data_dir, self.options.shard, next_salvage.get());
         let wanted = |entry: &EntryHeader| {
             let mut ids = offline.iter().map(|(log, _)| log.id());
-            ids.any(|id| entry.is_of(id.topic_id, id.partition))
+            ids.any(|id| id.partition_id() == entry.partition_id())
         };
         let copied = salvage::copy(&self.ring, &self.pool, &journal, &to, before, wanted).await;
         let entries = copied.map_err(io::Error::other)?;

@@ -154,7 +154,7 @@ impl Store {
             // An attempt that was interrupted has left a complete file, and may have dropped some of the entries since.
             if self.has_directory(id) && self.salvaged_end(&dir).map_err(io)?.is_none() {
                 let to = |end_offset| directory::salvage_path(&dir, end_offset);
-                let is_own = |entry: &EntryHeader| entry.is_of(id.topic_id, id.partition);
+                let is_own = |entry: &EntryHeader| entry.partition_id() == id.partition_id();
                 salvage::filter(ring, pool, &sources, to, is_own).await?;
             }
         }
