@@ -154,8 +154,7 @@ impl Log {
     /// Whether the partition has files. Also true if an error prevents finding out.
     #[must_use]
     pub fn exists(store: &Store, id: &LogId) -> bool {
-        let dir = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
-        match partition_dir::topic_of(&store.ring, &dir) {
+        match partition_dir::topic_of(&store.ring, &store.path_of(id)) {
             Ok(DirectoryTopic::Is(topic_id)) => topic_id == id.topic_id,
             Ok(DirectoryTopic::Nothing) => false,
             Ok(DirectoryTopic::Unreadable) | Err(_) => true,
@@ -170,8 +169,7 @@ impl Log {
         dir_exists: bool,
     ) -> Rc<Self> {
         let stable = state.last_stable_offset(state.end_offset);
-        let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
-        let dir = PartitionDir::new(store, path, id.clone(), dir_exists);
+        let dir = PartitionDir::new(store, store.path_of(&id), id.clone(), dir_exists);
         let log = Rc::new_cyclic(|this| Self {
             this: this.clone(),
             dir: Replaceable::new(Rc::new(dir)),

@@ -54,7 +54,8 @@ impl SetAside {
 }
 
 impl Store {
-    fn path_of(&self, id: &LogId) -> PathBuf {
+    /// The path of a partition's directory in this store.
+    pub(crate) fn path_of(&self, id: &LogId) -> PathBuf {
         directory::partition_path(&self.options.data_dir, &id.topic, id.partition)
     }
 

@@ -40,12 +40,8 @@ pub struct Move {
     swaps: u64,
 }
 
-fn target_path(store: &Store, id: &LogId) -> PathBuf {
-    directory::partition_path(&store.options.data_dir, &id.topic, id.partition)
-}
-
 fn future(store: &Store, id: &LogId) -> PathBuf {
-    directory::displaced_path(&target_path(store, id), 0, FUTURE_SUFFIX)
+    directory::displaced_path(&store.path_of(id), 0, FUTURE_SUFFIX)
 }
 
 /// `None` unless the file is a segment.
@@ -164,7 +160,7 @@ impl Move {
             return Ok(false);
         }
         let ring = &source.ring;
-        let target_dir = target_path(&self.target, &log.id);
+        let target_dir = self.target.path_of(&log.id);
         let was_listed = source.is_listed(&log.id);
         old.wait_for_predecessor(&target_dir).await?;
         let locks = &source.options.directory_locks;

@@ -103,7 +103,7 @@ impl Log {
         id: LogId,
         config: LogConfig,
     ) -> Result<Rc<Self>, OpenError> {
-        let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
+        let path = store.path_of(&id);
         let io = OpenError::io(&path);
         if store.attach_salvaged_entries(&id).await.map_err(io)? {
             return Err(OpenError::NeedsRecovery { path: path.clone() });
