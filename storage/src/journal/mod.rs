@@ -42,17 +42,9 @@ pub enum JournalError {
     #[error("journal of {bytes} bytes is below the minimum of {JOURNAL_BYTES_MIN}")]
     TooSmall { bytes: u64 },
     #[error("journal {path} cannot be used")]
-    Format {
-        path: PathBuf,
-        #[source]
-        source: FormatError,
-    },
+    Format { path: PathBuf, source: FormatError },
     #[error("journal {path}: {source}")]
-    Io {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
 }
 
 /// A position in the journal, between two commits.

@@ -43,11 +43,7 @@ pub enum FormatMarkError {
     )]
     Corrupt { path: PathBuf },
     #[error("{path}: {source}")]
-    Io {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
 }
 
 /// Rejects a directory of a newer format, and writes the version file if it is missing.

@@ -52,17 +52,9 @@ pub(crate) const SALVAGE_SHARD: u32 = 0;
 #[derive(Debug, Error)]
 pub enum RecoveryError {
     #[error("{path}: {source}")]
-    Io {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
     #[error("{path}: {source}")]
-    Format {
-        path: PathBuf,
-        #[source]
-        source: FormatError,
-    },
+    Format { path: PathBuf, source: FormatError },
     /// The corrupt part may hold acknowledged records.
     #[error(
         "{path}: commit {sequence} is damaged, but commit {later} after it is not: acknowledged records are lost; `millrace log verify` lists them, and `millrace log repair` keeps the rest"

@@ -14,16 +14,11 @@ use runtime::ring::is_shortage;
 #[derive(Debug, Error)]
 pub enum OpenError {
     #[error("{path}: {source}")]
-    Io {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
     /// Corruption found by this open.
     #[error("{path}: {source}")]
     Corrupt {
         path: PathBuf,
-        #[source]
         source: DurableDataLost,
     },
     /// The inventory lists the partition, but its files are missing.
