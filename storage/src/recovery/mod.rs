@@ -33,7 +33,6 @@ pub use self::format_mark::{Format, FormatMarkError, check_format, raise_format}
 use self::inventory::RecoveryInventory;
 use self::journal_scan::ScannedJournal;
 pub use self::options::RecoveryOptions;
-use self::read_ahead::ReadAhead;
 use self::redo::{Outcome, Redo};
 pub use self::unused_space::free_unused_space;
 use self::workers::Workers;
@@ -137,7 +136,7 @@ pub async fn recover(
     let held_bytes_max = options.held_bytes_max;
     let mut redo = Redo::new(&workers, &recovery_inventory, held_bytes_max, &mut report);
     let mut journals = Vec::new();
-    for scan in ReadAhead::new(&workers, paths, options.read_ahead_bytes()) {
+    for scan in read_ahead::scan_in_order(&workers, paths, options.read_ahead_bytes()) {
         while let Ok(batch) = scan.batches.recv().await {
             redo.replay(&scan.path, batch).await.map_err(io)?;
         }

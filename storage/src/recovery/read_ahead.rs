@@ -35,40 +35,26 @@ pub(super) struct RunningScan {
 }
 
 /// Yields the scans of journals in order, and starts the following ones early.
-pub(super) struct ReadAhead<'a> {
-    workers: &'a Workers<'a>,
-    waiting: std::iter::Enumerate<std::vec::IntoIter<PathBuf>>,
-    running: VecDeque<RunningScan>,
-    /// What all scans together may queue.
+/// `bytes_max` is what all scans together may queue.
+pub(super) fn scan_in_order(
+    workers: &Workers<'_>,
+    paths: Vec<PathBuf>,
     bytes_max: usize,
-}
-
-impl<'a> ReadAhead<'a> {
-    pub(super) fn new(workers: &'a Workers<'a>, paths: Vec<PathBuf>, bytes_max: usize) -> Self {
-        Self {
-            workers,
-            waiting: paths.into_iter().enumerate(),
-            running: VecDeque::new(),
-            bytes_max,
-        }
-    }
-}
-
-impl Iterator for ReadAhead<'_> {
-    type Item = RunningScan;
-
-    fn next(&mut self) -> Option<RunningScan> {
-        let scans = self.workers.count().min(SCANS_MAX);
-        let batches_max = (self.bytes_max / scans / BATCH_BYTES).max(1);
-        for (number, path) in self.waiting.by_ref().take(scans - self.running.len()) {
+) -> impl Iterator<Item = RunningScan> {
+    let scans = workers.count().min(SCANS_MAX);
+    let batches_max = (bytes_max / scans / BATCH_BYTES).max(1);
+    let mut waiting = paths.into_iter().enumerate();
+    let mut running = VecDeque::new();
+    std::iter::from_fn(move || {
+        for (number, path) in waiting.by_ref().take(scans - running.len()) {
             let (sender, batches) = async_channel::bounded(batches_max);
             let journal = path.clone();
             let job = move |ring, pool| scan(ring, pool, journal, sender);
-            let end = self.workers.spawn(number, job);
-            self.running.push_back(RunningScan { path, batches, end });
+            let end = workers.spawn(number, job);
+            running.push_back(RunningScan { path, batches, end });
         }
-        self.running.pop_front()
-    }
+        running.pop_front()
+    })
 }
 
 /// Sends the live commits of a journal, and checks its end.
