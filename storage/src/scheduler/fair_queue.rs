@@ -8,23 +8,13 @@ use std::collections::BTreeMap;
 /// A shard takes the disk for this many bytes at a time, so one with small writes gets the same share as one with large.
 const TURN_BYTES: u64 = 256 * 1024;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct FairQueue<T> {
     /// By rank and by arrival, each with its bytes.
     waiting: BTreeMap<(u64, u64), (u64, T)>,
     /// The rank of the last write that has left.
     clock: u64,
     arrivals: u64,
-}
-
-impl<T> Default for FairQueue<T> {
-    fn default() -> Self {
-        Self {
-            waiting: BTreeMap::new(),
-            clock: 0,
-            arrivals: 0,
-        }
-    }
 }
 
 impl<T> FairQueue<T> {

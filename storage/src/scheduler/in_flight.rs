@@ -14,7 +14,7 @@ use atomic_waker::AtomicWaker;
 
 const NO_TICKET: u64 = u64::MAX;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct InFlight {
     issued: AtomicU64,
     completed: AtomicU64,
@@ -41,11 +41,8 @@ pub(crate) struct Permit {
 impl InFlight {
     pub(super) fn new(limit: u64) -> Arc<Self> {
         Arc::new(Self {
-            issued: AtomicU64::new(0),
-            completed: AtomicU64::new(0),
             limit: AtomicU64::new(limit),
-            was_used: AtomicBool::new(false),
-            waiters: ArcSwap::default(),
+            ..Self::default()
         })
     }
 

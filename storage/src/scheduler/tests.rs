@@ -85,14 +85,15 @@ const BULK: Load = Load {
 /// When it was sent, a number, and its bytes.
 type Batch = (Duration, u64, u64);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 enum Kind {
     Commit(usize),
     Segment,
+    #[default]
     Background,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Write {
     kind: Kind,
     bytes: u64,

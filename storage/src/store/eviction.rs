@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use super::tail_limit::TailLimit;
 
 /// One ticket for each block, in allocation order. A ticket names the block's log, `L`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Eviction<L> {
     newest: VecDeque<(L, usize)>,
     newest_bytes: usize,
@@ -17,14 +17,6 @@ pub(super) struct Eviction<L> {
 }
 
 impl<L> Eviction<L> {
-    pub(super) fn new() -> Self {
-        Self {
-            newest: VecDeque::new(),
-            newest_bytes: 0,
-            for_readers: VecDeque::new(),
-        }
-    }
-
     pub(super) fn push(&mut self, log: L, bytes: usize) {
         self.newest.push_back((log, bytes));
         self.newest_bytes += bytes;
@@ -92,7 +84,7 @@ mod tests {
     /// Appends the blocks 0 to `count`, of 100 bytes each, and returns those that are evicted.
     /// Every third block is of a log that is being read.
     fn evicted(limit: &TailLimit, count: usize) -> Vec<usize> {
-        let (mut eviction, mut held, mut evicted) = (Eviction::new(), 0, Vec::new());
+        let (mut eviction, mut held, mut evicted) = (Eviction::default(), 0, Vec::new());
         for block in 0..count {
             eviction.push(block, 100);
             held += 100;
@@ -134,7 +126,7 @@ mod tests {
 
     #[test]
     fn tickets_of_freed_blocks_do_not_accumulate() {
-        let mut eviction = Eviction::new();
+        let mut eviction = Eviction::default();
         for block in 0..1000 {
             eviction.push(block, 100);
             eviction.purge(300, |other| other + 3 > block);

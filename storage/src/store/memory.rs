@@ -26,7 +26,7 @@ impl Memory {
         Self {
             bytes: Cell::default(),
             limit: RefCell::new(TailLimit::new(bytes_max, late_bytes_max)),
-            eviction: RefCell::new(Eviction::new()),
+            eviction: RefCell::default(),
         }
     }
 

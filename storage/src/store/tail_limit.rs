@@ -16,7 +16,7 @@ const RAISE_PART: usize = 4;
 /// would be evicted.
 const FILLED_PART: usize = 8;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct TailLimit {
     least: usize,
     most: usize,
@@ -37,10 +37,7 @@ impl TailLimit {
             most: most.max(least),
             now: least,
             share: usize::MAX,
-            fills_share: false,
-            filled: 0,
-            second: 0,
-            last_late_read: None,
+            ..Self::default()
         }
     }
 
