@@ -61,44 +61,35 @@ pub(crate) enum SegmentFault {
     Epoch(Misplaced),
 }
 
-/// Verifies the file of a [`ScrubJob`] batch by batch, so that the caller sets the pace.
-pub(crate) struct SegmentCheck<'a> {
-    job: &'a ScrubJob,
-    scan: SegmentScan,
-    epochs: EpochCheck,
-}
-
-impl<'a> SegmentCheck<'a> {
-    pub(crate) async fn open(
-        ring: &Ring,
-        pool: &ExtentPool,
-        job: &'a ScrubJob,
-    ) -> Result<Self, SegmentFault> {
-        let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
-        let scan = SegmentScan::open(ring, pool, &job.path, order, job.bytes).await;
-        Ok(Self {
-            job,
-            scan: scan.map_err(at(0))?,
-            epochs: EpochCheck::default(),
-        })
-    }
-
-    /// The next batch, or `None` after the last.
-    pub(crate) async fn next(&mut self) -> Result<Option<&[u8]>, SegmentFault> {
-        let position = self.scan.position();
-        let Some((header, batch)) = self.scan.next().await.map_err(at(position))? else {
-            return Ok(None);
+/// Verifies the file of a [`ScrubJob`], and passes each batch to `on_batch`, which sets the pace. An error of
+/// `on_batch` ends the check like a failed read.
+pub(crate) async fn check_segment(
+    ring: &Ring,
+    pool: &ExtentPool,
+    job: &ScrubJob,
+    mut on_batch: impl AsyncFnMut(&[u8]) -> io::Result<()>,
+) -> Result<(), SegmentFault> {
+    let segment_base = job.base_offset;
+    let order = OffsetOrder::of_segment(segment_base..job.end_offset, job.gaps_below);
+    let scan = SegmentScan::open(ring, pool, &job.path, order, job.bytes).await;
+    let mut scan = scan.map_err(at(0))?;
+    let mut epochs = EpochCheck::default();
+    loop {
+        let position = scan.position();
+        let Some((header, batch)) = scan.next().await.map_err(at(position))? else {
+            break;
         };
-        self.epochs.note(&self.job.epochs, &header);
-        Ok(Some(batch))
+        epochs.note(&job.epochs, &header);
+        if let Err(error) = on_batch(batch).await {
+            return Err(at(position)(ScanError::Io {
+                segment_base,
+                error,
+            }));
+        }
     }
-
-    /// Verifies what only all batches together can show.
-    pub(crate) fn finish(self) -> Result<(), SegmentFault> {
-        self.scan.check_complete().map_err(at(self.job.bytes))?;
-        let wrong_epoch = self.epochs.finish();
-        wrong_epoch.map_or(Ok(()), |error| Err(SegmentFault::Epoch(error)))
-    }
+    scan.check_complete().map_err(at(job.bytes))?;
+    let wrong_epoch = epochs.finish();
+    wrong_epoch.map_or(Ok(()), |error| Err(SegmentFault::Epoch(error)))
 }
 
 fn at(position: u64) -> impl FnOnce(ScanError) -> SegmentFault {
@@ -112,14 +103,11 @@ pub async fn scrub(
     job: &ScrubJob,
     throttle: &mut Throttle,
 ) -> ScrubResult {
-    let checked = async {
-        let mut check = SegmentCheck::open(ring, pool, job).await?;
-        while let Some(batch) = check.next().await? {
-            throttle.spend(&job.scheduler, batch.len(), 1).await;
-        }
-        check.finish()
+    let pace = async |batch: &[u8]| {
+        throttle.spend(&job.scheduler, batch.len(), 1).await;
+        Ok(())
     };
-    match checked.await {
+    match check_segment(ring, pool, job, pace).await {
         Ok(()) => ScrubResult::Intact,
         Err(SegmentFault::Scan { position, error }) => failed(job, position, error),
         Err(SegmentFault::Epoch(error)) => ScrubResult::WrongEpoch(error),

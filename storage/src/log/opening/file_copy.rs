@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::log::indexes::aborted::Digest;
 use crate::log::reading::scan::ScanError;
 use crate::log::reading::window::open_direct;
-use crate::scrub::{ScrubJob, SegmentCheck, SegmentFault};
+use crate::scrub::{ScrubJob, SegmentFault, check_segment};
 use crate::store::Store;
 use crate::units::to_usize;
 
@@ -116,18 +116,18 @@ impl<P: AsyncFn(Transfer) -> io::Result<()>> FileCopy<'_, P> {
             } => MoveError::Io(error),
             SegmentFault::Scan { .. } | SegmentFault::Epoch(_) => corrupt_source(self.from, &fault),
         };
-        let check = SegmentCheck::open(&self.target.ring, &self.target.pool, &job);
-        let mut check = check.await.map_err(failed)?;
         let mut digest = Digest::default();
         let mut unpaced = 0;
-        while let Some(batch) = check.next().await.map_err(failed)? {
+        let on_batch = async |batch: &[u8]| {
             digest = digest.followed_by(batch);
             unpaced += batch.len();
             if unpaced >= PIECE_BYTES {
                 (self.pace)(Transfer::Verified(std::mem::take(&mut unpaced))).await?;
             }
-        }
-        check.finish().map_err(failed)?;
+            Ok(())
+        };
+        let checked = check_segment(&self.target.ring, &self.target.pool, &job, on_batch);
+        checked.await.map_err(failed)?;
         Ok(digest)
     }
 

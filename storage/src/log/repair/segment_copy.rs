@@ -19,7 +19,7 @@ use crate::log::repair::copy_rules::NextBatch;
 use crate::log::segment::Segment;
 use crate::log::writing::disk::write_at;
 use crate::log::{Log, directory};
-use crate::scrub::{ScrubJob, SegmentCheck};
+use crate::scrub::{ScrubJob, check_segment};
 use crate::throttle::yield_to_producers;
 
 /// The size of one synced write. The next journal write queues behind it.
@@ -189,14 +189,11 @@ impl SegmentCopy {
             bytes: self.bytes,
             ..self.log.scrub_job(self.base).ok_or(CopyError::Superseded)?
         };
-        let checked = async {
-            let mut check = SegmentCheck::open(&store.ring, &store.pool, &job).await?;
-            while let Some(batch) = check.next().await? {
-                yield_to_producers(store.scheduler(), batch.len()).await;
-            }
-            check.finish()
+        let pace = async |batch: &[u8]| {
+            yield_to_producers(store.scheduler(), batch.len()).await;
+            Ok(())
         };
-        let checked = checked.await;
+        let checked = check_segment(&store.ring, &store.pool, &job, pace).await;
         self.check_current()?;
         checked.map_err(|fault| CopyError::CorruptCopy(fault.to_string()))
     }
