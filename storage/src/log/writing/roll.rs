@@ -1,6 +1,8 @@
 //! Decides when to roll a new segment. Pure; it follows Kafka's rules: by size, by age of the first
 //! batch, when the index is full, and when an offset relative to the base offset would overflow.
 
+use crate::log::LogConfig;
+
 /// What the active segment looks like before an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentAge {
@@ -22,31 +24,23 @@ pub struct Arrival {
     pub now_ms: i64,
 }
 
-/// `segment.bytes`, `segment.ms`, `segment.index.bytes`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RollLimits {
-    pub segment_bytes: u64,
-    pub segment_ms: i64,
-    pub index_bytes_max: u64,
-}
-
 /// The hard limit on a segment's size, because Kafka's positions have 31 bits.
 const SEGMENT_BYTES_MAX: u64 = i32::MAX as u64;
 
 /// Whether this append must roll a new segment. An empty segment accepts any batch.
 #[must_use]
-pub fn must_roll(segment: &SegmentAge, arrival: &Arrival, limits: &RollLimits) -> bool {
+pub fn must_roll(segment: &SegmentAge, arrival: &Arrival, config: &LogConfig) -> bool {
     if segment.bytes == 0 {
         return false;
     }
-    let full = segment.bytes + arrival.bytes > limits.segment_bytes.min(SEGMENT_BYTES_MAX);
+    let full = segment.bytes + arrival.bytes > config.segment_bytes.min(SEGMENT_BYTES_MAX);
     let waited = match segment.first_timestamp {
         Some(first) if first >= 0 => arrival.max_timestamp.saturating_sub(first),
         _ => arrival.now_ms.saturating_sub(segment.created_ms),
     };
     let offsets_overflow = arrival.last_offset - segment.base_offset > i64::from(i32::MAX);
-    full || waited > limits.segment_ms
-        || segment.index_bytes >= limits.index_bytes_max
+    full || waited > config.segment_ms
+        || segment.index_bytes >= config.index_bytes_max
         || offsets_overflow
 }
 
@@ -54,11 +48,15 @@ pub fn must_roll(segment: &SegmentAge, arrival: &Arrival, limits: &RollLimits) -
 mod tests {
     use super::*;
 
-    const LIMITS: RollLimits = RollLimits {
-        segment_bytes: 1_000,
-        segment_ms: 60_000,
-        index_bytes_max: 100,
-    };
+    fn config() -> LogConfig {
+        LogConfig {
+            segment_bytes: 1_000,
+            segment_ms: 60_000,
+            index_bytes_max: 100,
+            ..LogConfig::default()
+        }
+    }
+
     const SEGMENT: SegmentAge = SegmentAge {
         base_offset: 0,
         bytes: 900,
@@ -75,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_batch_that_just_fits_does_not_roll() {
-        assert!(!must_roll(&SEGMENT, &ARRIVAL, &LIMITS));
+        assert!(!must_roll(&SEGMENT, &ARRIVAL, &config()));
     }
 
     #[test]
@@ -86,7 +84,7 @@ mod tests {
                 bytes: 101,
                 ..ARRIVAL
             },
-            &LIMITS
+            &config()
         ));
     }
 
@@ -102,7 +100,7 @@ mod tests {
             now_ms: i64::MAX,
             ..ARRIVAL
         };
-        assert!(!must_roll(&empty, &huge, &LIMITS));
+        assert!(!must_roll(&empty, &huge, &config()));
     }
 
     #[test]
@@ -111,12 +109,12 @@ mod tests {
             max_timestamp: 65_001,
             ..ARRIVAL
         };
-        assert!(must_roll(&SEGMENT, &aged, &LIMITS));
+        assert!(must_roll(&SEGMENT, &aged, &config()));
         let same_age_by_clock = Arrival {
             now_ms: 2_000_000,
             ..ARRIVAL
         };
-        assert!(!must_roll(&SEGMENT, &same_age_by_clock, &LIMITS));
+        assert!(!must_roll(&SEGMENT, &same_age_by_clock, &config()));
     }
 
     #[test]
@@ -131,7 +129,7 @@ mod tests {
                 now_ms: 1_060_001,
                 ..ARRIVAL
             },
-            &LIMITS
+            &config()
         ));
         assert!(!must_roll(
             &bare,
@@ -139,7 +137,7 @@ mod tests {
                 now_ms: 1_060_000,
                 ..ARRIVAL
             },
-            &LIMITS
+            &config()
         ));
     }
 
@@ -151,7 +149,7 @@ mod tests {
                 ..SEGMENT
             },
             &ARRIVAL,
-            &LIMITS
+            &config()
         ));
     }
 
@@ -161,14 +159,14 @@ mod tests {
             last_offset: i64::from(i32::MAX) + 1,
             ..ARRIVAL
         };
-        assert!(must_roll(&SEGMENT, &far, &LIMITS));
+        assert!(must_roll(&SEGMENT, &far, &config()));
         assert!(!must_roll(
             &SEGMENT,
             &Arrival {
                 last_offset: i64::from(i32::MAX),
                 ..ARRIVAL
             },
-            &LIMITS
+            &config()
         ));
     }
 }

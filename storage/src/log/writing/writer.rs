@@ -10,7 +10,7 @@ use crate::log::indexes::index::BatchLocation;
 use crate::log::producer_state::snapshot::RecoveryPoint;
 use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
-use crate::log::writing::roll::{Arrival, RollLimits, SegmentAge, must_roll};
+use crate::log::writing::roll::{Arrival, SegmentAge, must_roll};
 use runtime::extent::ExtentPool;
 
 /// Builds the header that a batch is stored with.
@@ -82,11 +82,6 @@ pub(crate) fn roll_if_due(
         max_timestamp: stored_header.max_timestamp,
         now_ms,
     };
-    let limits = RollLimits {
-        segment_bytes: config.segment_bytes,
-        segment_ms: config.segment_ms,
-        index_bytes_max: config.index_bytes_max,
-    };
     let active = state.active();
     let age = SegmentAge {
         base_offset: active.base_offset,
@@ -95,7 +90,7 @@ pub(crate) fn roll_if_due(
         first_timestamp: active.first_timestamp,
         created_ms: active.created_ms,
     };
-    if !must_roll(&age, &arrival, &limits) {
+    if !must_roll(&age, &arrival, config) {
         return false;
     }
     roll(state, stored_header.base_offset, now_ms);
