@@ -24,8 +24,7 @@ pub const COMMIT_HEADER_BYTES: usize = size_of::<RawCommitHeader>();
 /// The size of an entry header.
 pub const ENTRY_HEADER_BYTES: usize = size_of::<RawEntryHeader>();
 
-const PAGE: usize = 4096;
-const _: () = assert!(PAGE as u64 == PAGE_BYTES);
+const PAGE: usize = crate::units::to_usize(PAGE_BYTES);
 const SUPERBLOCK_MAGIC: u64 = u64::from_be_bytes(*b"MRJSUPER");
 const COMMIT_MAGIC: u32 = u32::from_be_bytes(*b"MRJC");
 const ENTRY_MAGIC: u32 = u32::from_be_bytes(*b"MRJE");

@@ -140,7 +140,13 @@ impl<'a> Redo<'a> {
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
             for (header, bytes) in entries {
                 if self.recovery_inventory.counts(journal, &header) {
-                    self.hold(&header, bytes, batch.is_relaxed);
+                    self.report.entries += 1;
+                    let held = self.held.entry(header.partition_id()).or_default();
+                    held.push(HeldEntry {
+                        header,
+                        bytes,
+                        is_relaxed: batch.is_relaxed,
+                    });
                 }
             }
             self.held_bytes += commit.len();
@@ -149,16 +155,6 @@ impl<'a> Redo<'a> {
             self.write_held().await?;
         }
         Ok(())
-    }
-
-    fn hold(&mut self, header: &EntryHeader, bytes: ExtentSlice, is_relaxed: bool) {
-        self.report.entries += 1;
-        let id = header.partition_id();
-        self.held.entry(id).or_default().push(HeldEntry {
-            header: *header,
-            bytes,
-            is_relaxed,
-        });
     }
 
     /// Decides how the held partitions that are new are handled.

@@ -147,11 +147,8 @@ impl Store {
             }
             Err(_) => others.into_iter().chain(offline).collect(),
         };
-        let error = self.list_again(unfinished);
-        salvaged?;
-        if let Some(error) = error {
-            return Err(error);
-        }
+        let flushed = self.list_again(unfinished);
+        salvaged.and(flushed)?;
         self.release(mark).await
     }
 
@@ -253,9 +250,7 @@ impl Store {
         if self.failed.get() {
             return Err(StoreError::Failed);
         }
-        if let Some(error) = self.list_again(unfinished) {
-            return Err(StoreError::Io(error));
-        }
+        self.list_again(unfinished)?;
         let _checkpointing = self.checkpoints.running.acquire().await;
         Ok(self.release(self.journal.mark()).await?)
     }
@@ -273,7 +268,7 @@ impl Store {
     }
 
     /// Lists the logs that were not flushed for the next checkpoint, and returns the first error.
-    fn list_again(&self, unfinished: Vec<(Rc<Log>, io::Error)>) -> Option<io::Error> {
+    fn list_again(&self, unfinished: Vec<(Rc<Log>, io::Error)>) -> io::Result<()> {
         let mut first = None;
         for (log, error) in unfinished {
             tracing::error!(partition = %log.id(), "failed to flush the log: {error}");
@@ -285,7 +280,7 @@ impl Store {
                 self.dirty.add_again(log);
             }
         }
-        first
+        first.map_or(Ok(()), Err)
     }
 }
 

@@ -200,11 +200,8 @@ impl Log {
         let batch = marker.to_batch(now_ms);
         check_size(batch.len(), config)?;
         self.check_room(batch.len())?;
-        let stored_header = BatchHeader {
-            base_offset: state.end_offset,
-            partition_leader_epoch: leader_epoch,
-            ..writer::header_of(&batch)
-        };
+        let header = writer::header_of(&batch);
+        let stored_header = writer::assign_offsets(&batch, &header, &state, leader_epoch, None);
         let entry = Entry {
             batch: &batch,
             stored_header,

@@ -81,10 +81,7 @@ impl Log {
     /// the concurrent writes of all logs.
     pub(crate) async fn checkpoint(self: &Rc<Self>, writes: &Semaphore) -> io::Result<()> {
         let _maintenance = self.maintenance.acquire().await;
-        if self.deleted.get() {
-            return Ok(());
-        }
-        if self.repeats_note() {
+        if self.deleted.get() || self.repeats_note() {
             return Ok(());
         }
         self.make_missing_files().await;
@@ -288,9 +285,7 @@ impl Log {
             state.epochs.to_text()
         };
         let path = self.dir.path.join(directory::EPOCHS_FILE);
-        let ring = &self.store.ring;
-        let pool = &self.store.pool;
-        let written = write_file(ring, pool, &path, text.as_bytes()).await;
+        let written = write_file(&self.store.ring, &self.store.pool, &path, text.as_bytes()).await;
         if written.is_err() {
             self.state.borrow_mut().epochs_saved = false;
         }

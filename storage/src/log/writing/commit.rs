@@ -231,17 +231,13 @@ impl Log {
             }
             Err(error) => Err(error),
         };
-        match written {
-            Ok(()) => {
-                self.pages_written(segment_base, &write.range);
-                self.complete_file_later();
-                true
-            }
-            Err(error) => {
-                self.fail(&format!("write of segment {segment_base}: {error}"));
-                false
-            }
+        if let Err(error) = written {
+            self.fail(&format!("write of segment {segment_base}: {error}"));
+            return false;
         }
+        self.pages_written(segment_base, &write.range);
+        self.complete_file_later();
+        true
     }
 
     /// Creates the files of earlier segments first. If the first file were missing after a crash,

@@ -20,9 +20,9 @@ use crate::log::segment::PageWrite;
 use crate::log::writing::pieces::{Piece, disk_bytes, pieces};
 use crate::log::writing::preallocation::step_bytes;
 use crate::store::{OpenFile, Purpose, Store};
-use crate::units::page_floor;
+use crate::units::{page_ceil, page_floor};
 use runtime::event::Event;
-use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
+use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 
 /// What the syncs for a new segment file count as in the write budget.
@@ -185,7 +185,7 @@ impl SegmentWriter {
 
     async fn write(&self, store: &Store, write: &PageWrite, purpose: Purpose) -> io::Result<()> {
         let fresh_from = self.fresh_from.get();
-        let end = write.range.end.next_multiple_of(PAGE_BYTES as u64);
+        let end = page_ceil(write.range.end);
         self.fresh_from.set(fresh_from.max(end));
         // The kernel completes a write inline if it covers only written pages or only preallocated
         // space, but hands a mixed one to a thread, so that case is split. A synchronous write is

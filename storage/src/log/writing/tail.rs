@@ -7,13 +7,12 @@ use std::ops::Range;
 
 use crate::log::opening::tail_scan::CLOSING_HEADER;
 use crate::units::{page_floor, to_usize};
-use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter, WeakSlice};
+use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter, PAGE_BYTES, WeakSlice};
 
 /// A new block is half the size of the data already in memory, up to this limit, because each of
 /// ten thousand slow logs holds a partly filled one. A large batch gets a block that fits it.
 const GROWN_BYTES_MAX: usize = 256 * 1024;
 const BLOCK_BYTES_MAX: usize = 1024 * 1024;
-const PAGE_BYTES: usize = 4096;
 
 /// The blocks of one segment, without gaps, oldest first.
 #[derive(Debug, Default)]
@@ -231,13 +230,10 @@ impl Tail {
         let mut block = pool.allocate(PAGE_BYTES);
         let _all = block.append(&only.block.as_slice()[to_usize(page - only.position)..]);
         let replaced = self.extents.pop_front();
-        self.extents = if block.is_empty() {
-            VecDeque::new()
+        *self = if block.is_empty() {
+            Self::default()
         } else {
-            VecDeque::from([TailExtent {
-                position: page,
-                block,
-            }])
+            Self::from_page(page, block)
         };
         replaced.map(|extent| extent.block)
     }
