@@ -28,7 +28,7 @@ use self::space::{GROWTH_MAX, JournalSpace};
 use self::staging::Staging;
 use crate::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
-use runtime::ring::{File, FileOptions, Ring, WriteSync};
+use runtime::ring::{File, FileOptions, Ring, WriteSync, if_there};
 
 /// The minimum size of a journal.
 pub const JOURNAL_BYTES_MIN: u64 = SUPERBLOCKS_BYTES + JournalSpace::REGION_BYTES_MIN;
@@ -101,11 +101,7 @@ impl Journal {
         };
         let mut lap_bytes = (bytes - SUPERBLOCKS_BYTES) / PAGE_BYTES * PAGE_BYTES;
         let region_bytes = lap_bytes * GROWTH_MAX;
-        let existing = match open_direct(ring, path).await {
-            Ok(file) => Some(file),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(io(error)),
-        };
+        let existing = if_there(open_direct(ring, path).await).map_err(io)?;
         let (mut opened, mut replaced, mut was_unsynced) = (None, None, false);
         if let Some(file) = existing {
             let superblock = read_superblock(ring, pool, &file).await.map_err(io)?;

@@ -15,7 +15,7 @@ use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::writing::disk::write_file;
 use crate::log::{OpenError, directory};
 use runtime::extent::ExtentPool;
-use runtime::ring::{DirEntry, Ring};
+use runtime::ring::{DirEntry, Ring, if_there};
 
 /// The topic that a directory belongs to, according to its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,10 +92,7 @@ pub(crate) fn repair_in_progress(ring: &Ring, dir: &Path) -> io::Result<Option<O
 
 /// The size of a file, or `None` if it does not exist.
 pub(crate) fn size_of_file(ring: &Ring, path: &Path) -> io::Result<Option<u64>> {
-    match ring.file_info(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        file => Ok(Some(file?.bytes)),
-    }
+    Ok(if_there(ring.file_info(path))?.map(|file| file.bytes))
 }
 
 /// Removes the files that were renamed for deletion.
@@ -117,11 +114,9 @@ pub(crate) async fn retire(
     let mut retired = Vec::new();
     for path in files {
         let deleted = directory::deleted_file(&path);
-        match ring.rename(&path, &deleted).await {
-            Ok(()) => retired.push(deleted),
-            // Not every segment has every file.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
+        // Not every segment has every file.
+        if if_there(ring.rename(&path, &deleted).await)?.is_some() {
+            retired.push(deleted);
         }
     }
     Ok(retired)

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use protocol::types::Uuid;
+use runtime::ring::if_there;
 
 use crate::log::directory::{self, DAMAGED_FILE, REPAIRED_SUFFIX};
 use crate::log::indexes::leader_epochs::{EpochFileError, LeaderEpochs};
@@ -94,11 +95,8 @@ impl PartitionFiles {
 
 /// A small text; `None` when there is no such file.
 fn text_of(path: &Path) -> io::Result<Option<String>> {
-    match std::fs::read(path) {
-        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
+    let bytes = if_there(std::fs::read(path))?;
+    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 /// The number of the partition in the name of its directory.

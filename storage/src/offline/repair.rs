@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use protocol::types::Uuid;
+use runtime::ring::if_there;
 use thiserror::Error;
 
 use super::check::{PartitionReport, SegmentReport};
@@ -508,10 +509,7 @@ fn keep(file: &Path, kept: &Path) -> io::Result<()> {
 }
 
 pub(super) fn remove_if_there(file: &Path) -> io::Result<()> {
-    match std::fs::remove_file(file) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => Ok(()),
-    }
+    if_there(std::fs::remove_file(file)).map(drop)
 }
 
 impl fmt::Display for RepairStep {

@@ -7,6 +7,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use runtime::ring::if_there;
 use thiserror::Error;
 
 use crate::durable_file;
@@ -56,14 +57,10 @@ pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
         path: path.clone(),
         source,
     };
-    let text = match std::fs::read(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            std::fs::create_dir_all(data_dir).map_err(io)?;
-            let text = text_of(Format::Alone as u32);
-            return durable_file::replace(data_dir, FILE, text.as_bytes()).map_err(io);
-        }
-        Err(error) => return Err(io(error)),
+    let Some(text) = if_there(std::fs::read(&path)).map_err(io)? else {
+        std::fs::create_dir_all(data_dir).map_err(io)?;
+        let text = text_of(Format::Alone as u32);
+        return durable_file::replace(data_dir, FILE, text.as_bytes()).map_err(io);
     };
     match format_in(&String::from_utf8_lossy(&text)) {
         Some(found) if found <= FORMAT => Ok(()),

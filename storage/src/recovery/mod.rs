@@ -40,7 +40,7 @@ pub use crate::inventory::ListedPartition;
 use crate::journal::format::{EntryHeader, FormatError};
 use crate::log::OpenError;
 use runtime::extent::ExtentPool;
-use runtime::ring::Ring;
+use runtime::ring::{Ring, if_there};
 
 /// Density of the indexes that recovery and repair rebuild; Kafka's default.
 pub(crate) const INDEX_INTERVAL_BYTES: u64 = 4096;
@@ -239,12 +239,7 @@ fn is_salvage(path: &Path) -> bool {
 /// salvage files.
 async fn list_journals(ring: &Ring, data_dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut journals = Vec::new();
-    let entries = match ring.list_dir(data_dir) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(journals),
-        Err(error) => return Err(error),
-    };
-    for entry in entries {
+    for entry in if_there(ring.list_dir(data_dir))?.unwrap_or_default() {
         let name = entry.name();
         let path = data_dir.join(name);
         if is_journal(&path) {

@@ -17,6 +17,7 @@ use crate::log::writing::disk::write_file;
 use crate::log::{Log, LogId};
 use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
+use runtime::ring::if_there;
 
 /// A partition's former directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,10 +116,7 @@ impl Store {
 
     /// The end offset of the journal entries that a partition's directory keeps, if it has any.
     fn salvaged_end(&self, dir: &Path) -> io::Result<Option<i64>> {
-        let files = match self.ring.list_dir(dir) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            listed => listed?,
-        };
+        let files = if_there(self.ring.list_dir(dir))?.unwrap_or_default();
         Ok((files.iter()).find_map(|file| directory::offset_in(file.name(), SALVAGE_EXTENSION)))
     }
 

@@ -9,7 +9,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use super::{Events, Store, StoreError, StoreOptions, running, wait_for_work};
-use runtime::ring::FileOptions;
+use runtime::ring::{FileOptions, if_there};
 use runtime::tasks;
 
 /// Released when the disk is full.
@@ -73,11 +73,8 @@ impl Store {
     }
 
     fn give_up(&self, reserve: &Path) {
-        match self.ring.unlink_now(reserve) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!("failed to delete the disk space reserve: {error}");
-            }
-            Ok(()) | Err(_) => {}
+        if let Err(error) = if_there(self.ring.unlink_now(reserve)) {
+            tracing::warn!("failed to delete the disk space reserve: {error}");
         }
     }
 

@@ -132,6 +132,17 @@ impl FileOptions {
     }
 }
 
+/// Returns `None` if an operation has failed because its file does not exist.
+///
+/// # Errors
+/// Any other error of the operation.
+pub fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 /// How durable a write is when it is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteSync {
@@ -419,10 +430,7 @@ impl Ring {
     /// # Errors
     /// As unlink(2), but for ENOENT.
     pub async fn unlink_if_there(&self, path: &Path) -> io::Result<()> {
-        match self.unlink(path).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        if_there(self.unlink(path).await).map(drop)
     }
 
     /// Removes an empty directory.

@@ -43,7 +43,7 @@ pub use self::buffers::RECEIVE_BUFFER_BYTES;
 pub use self::counters::RingCounters;
 pub use self::error::RingError;
 pub use self::features::{Fallback, Feature, RingFeatures};
-pub use self::files::{File, FileOptions, WriteSync};
+pub use self::files::{File, FileOptions, WriteSync, if_there};
 pub use self::notify::Notifier;
 pub use self::plain::{DirEntry, FileInfo};
 pub use self::polled::divide_file_threads;

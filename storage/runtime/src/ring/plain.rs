@@ -58,10 +58,7 @@ impl Ring {
     /// # Errors
     /// As open(2) and read(2).
     pub fn read_file_if_there(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-        match self.read_file(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            read => read.map(Some),
-        }
+        super::if_there(self.read_file(path))
     }
 
     /// What a directory holds, in no particular order.

@@ -22,7 +22,7 @@ use crate::log::indexes::index::Index;
 use crate::log::partition_dir::retire;
 use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
-use runtime::ring::Ring;
+use runtime::ring::{Ring, if_there};
 
 impl Log {
     /// Replaces the group's segments with the compacted segment.
@@ -163,10 +163,7 @@ pub(crate) async fn complete(ring: &Ring, dir: &Path) -> io::Result<Vec<PathBuf>
         }
         retired.extend(retire(ring, [segment.clone()]).await?);
         for path in [index, aborted] {
-            match ring.rename(&directory::swap(&path), &path).await {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                Ok(()) | Err(_) => {}
-            }
+            if_there(ring.rename(&directory::swap(&path), &path).await)?;
         }
         ring.sync_dir(dir).await?;
         ring.rename(&name, &segment).await?;
