@@ -26,7 +26,7 @@ const SHARD_LIMIT_BYTES_MIN: u64 = 1024 * 1024;
 /// All shards and the cleaner share one account for each directory. The default has no reserve.
 #[derive(Debug, Default)]
 pub struct DiskAccount {
-    reserve_bytes: u64,
+    pub(crate) reserve_bytes: u64,
     shards: u32,
     is_below_reserve: AtomicBool,
     /// The accepted records that have no space in their segments yet.
@@ -50,10 +50,6 @@ impl DiskAccount {
             shards,
             ..Self::default()
         }
-    }
-
-    pub(crate) fn reserve_bytes(&self) -> u64 {
-        self.reserve_bytes
     }
 
     pub(crate) fn is_below_reserve(&self) -> bool {

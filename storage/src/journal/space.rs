@@ -212,11 +212,6 @@ impl JournalSpace {
     }
 
     #[must_use]
-    pub fn live_start(&self) -> u64 {
-        self.live_start
-    }
-
-    #[must_use]
     pub fn lap_bytes(&self) -> u64 {
         self.lap_bytes
     }

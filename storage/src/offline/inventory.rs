@@ -50,12 +50,6 @@ impl Listed {
     }
 }
 
-/// The partitions that were removed from the inventory since the last startup, whose notes are
-/// therefore invalid.
-pub(super) fn removed(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
-    Ok(read(data_dir, drop)?.removed)
-}
-
 /// The partitions that have a `-stray` directory, so that their files are not missing.
 fn strays(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
     let partition_in = |dir: PathBuf| {
@@ -71,7 +65,8 @@ fn strays(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
     Ok(strays)
 }
 
-fn read(data_dir: &Path, mut corrupt: impl FnMut(PathBuf)) -> io::Result<Inventory> {
+/// Reads all files of the inventory, and passes those with an invalid line to `corrupt`.
+pub(super) fn read(data_dir: &Path, mut corrupt: impl FnMut(PathBuf)) -> io::Result<Inventory> {
     let mut paths = vec![data_dir.join(FILE)];
     for entry in std::fs::read_dir(data_dir)? {
         let entry = entry?;

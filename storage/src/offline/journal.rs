@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
-use super::inventory::removed;
+use super::inventory;
 use super::partition_files::PartitionFiles;
 use crate::journal::format::{
     self, COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, FormatError, PAGE_BYTES,
@@ -260,7 +260,8 @@ impl Journals {
             }
         }
         recovery::sort_for_replay(&mut paths);
-        let truncated = removed(data_dir)?;
+        // The notes of a partition are invalid if it was removed from the inventory since the last startup.
+        let truncated = inventory::read(data_dir, drop)?.removed;
         let mut all = Self::default();
         for path in paths {
             match JournalFile::read(&path) {

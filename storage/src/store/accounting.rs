@@ -74,7 +74,7 @@ impl Store {
             tracing::error!(
                 "only {free_bytes} bytes are free below {directory}, and millrace.disk.reserve.bytes = {}; \
                  produce requests are rejected until there is more, and only internal topics are replicated",
-                account.reserve_bytes()
+                account.reserve_bytes
             );
         } else {
             tracing::info!(%directory, "there is space again: produce requests are accepted");

@@ -36,12 +36,12 @@ impl<L> Eviction<L> {
         is_read: impl Fn(&L) -> bool,
     ) -> Option<L> {
         let is_over = held > limit.bytes();
-        let prefers_unread = if limit.fills_share() {
+        let prefers_unread = if limit.fills_share {
             is_over && limit.has_lagging_consumers()
         } else {
             !is_over
         };
-        while prefers_unread && held.min(self.newest_bytes) > limit.least() {
+        while prefers_unread && held.min(self.newest_bytes) > limit.least {
             let log = self.pop_newest()?;
             if !is_read(&log) {
                 return Some(log);

@@ -79,7 +79,7 @@ impl Memory {
 
     /// The number of calls to [`Store::on_second_elapsed`].
     pub(crate) fn second(&self) -> u64 {
-        self.limit.borrow().second()
+        self.limit.borrow().second
     }
 
     fn purge_tickets(&self) {

@@ -18,15 +18,16 @@ const FILLED_PART: usize = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct TailLimit {
-    least: usize,
+    /// The limit without free memory.
+    pub(super) least: usize,
     most: usize,
     now: usize,
     /// What the free memory allows. The limit never falls below `least`.
     share: usize,
-    fills_share: bool,
+    pub(super) fills_share: bool,
     /// What the producers have filled since the last raise.
     filled: usize,
-    second: u64,
+    pub(super) second: u64,
     last_late_read: Option<u64>,
 }
 
@@ -55,21 +56,8 @@ impl TailLimit {
         self.fills_share = fills_share;
     }
 
-    pub(super) fn fills_share(&self) -> bool {
-        self.fills_share
-    }
-
     pub(super) fn has_lagging_consumers(&self) -> bool {
         self.is_recent(self.last_late_read)
-    }
-
-    /// The limit without free memory.
-    pub(super) fn least(&self) -> usize {
-        self.least
-    }
-
-    pub(super) fn second(&self) -> u64 {
-        self.second
     }
 
     pub(super) fn is_recent(&self, last_read: Option<u64>) -> bool {
