@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use foldhash::HashMap;
+use foldhash::HashSet;
 use protocol::records::BatchHeader;
 
 use super::finding::Effect;
@@ -108,7 +108,8 @@ impl IndexCheck {
 /// Which aborted transactions the batches of a log show.
 #[derive(Debug, Default)]
 pub(super) struct AbortedCheck {
-    open: HashMap<i64, i64>,
+    /// The producers with an open transaction.
+    open: HashSet<i64>,
     /// The producer id and offset of each abort marker in the current segment.
     seen: Vec<(i64, i64)>,
 }
@@ -116,14 +117,12 @@ pub(super) struct AbortedCheck {
 impl AbortedCheck {
     pub(super) fn note_data(&mut self, header: &BatchHeader) {
         if header.is_transactional() && !header.is_control() {
-            self.open
-                .entry(header.producer_id)
-                .or_insert(header.base_offset);
+            self.open.insert(header.producer_id);
         }
     }
 
     pub(super) fn note_marker(&mut self, header: &BatchHeader, end: TransactionEnd) {
-        let had_data = self.open.remove(&header.producer_id).is_some();
+        let had_data = self.open.remove(&header.producer_id);
         if had_data && !end.committed {
             self.seen.push((header.producer_id, header.base_offset));
         }

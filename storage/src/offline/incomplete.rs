@@ -5,9 +5,9 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use super::repair::remove_if_there;
 use crate::durable_file::sync_directory;
 use crate::log::repair::incomplete;
+use runtime::ring::if_there;
 
 /// With this file in its log directory a broker tells the controller that it has every record that it acknowledged.
 const CLEAN_SHUTDOWN_FILE: &str = "clean-shutdown";
@@ -15,7 +15,7 @@ const MARKER_TEXT: &str = "`millrace log repair` may have dropped records of thi
 
 /// Durably makes the next startup treat the last shutdown as unclean.
 pub(super) fn forget_clean_shutdown(data_dir: &Path) -> io::Result<()> {
-    remove_if_there(&data_dir.join(CLEAN_SHUTDOWN_FILE))?;
+    if_there(std::fs::remove_file(data_dir.join(CLEAN_SHUTDOWN_FILE)))?;
     sync_directory(data_dir)
 }
 

@@ -9,6 +9,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::finding::{Effect, Finding};
+use super::partition_files::paths_in;
 use crate::inventory::{FILE, Inventory, is_of_shard};
 use crate::log::directory;
 
@@ -58,11 +59,8 @@ fn strays(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
         let topic_id = directory::topic_id_in(&metadata)?;
         Some(PartitionId::new(topic_id, directory::partition_in(&name)?))
     };
-    let mut strays = BTreeSet::new();
-    for entry in std::fs::read_dir(data_dir)? {
-        strays.extend(partition_in(entry?.path()));
-    }
-    Ok(strays)
+    let paths = paths_in(data_dir)?;
+    Ok(paths.into_iter().filter_map(partition_in).collect())
 }
 
 /// Reads all files of the inventory, and passes those with an invalid line to `corrupt`.

@@ -12,7 +12,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::inventory;
-use super::partition_files::PartitionFiles;
+use super::partition_files::{PartitionFiles, paths_in};
 use crate::journal::format::{
     self, COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, FormatError, PAGE_BYTES,
     SUPERBLOCKS_BYTES, Superblock,
@@ -252,13 +252,8 @@ impl Journals {
     /// # Errors
     /// The directory cannot be read.
     pub fn read(data_dir: &Path) -> io::Result<Self> {
-        let mut paths = Vec::new();
-        for entry in std::fs::read_dir(data_dir)? {
-            let entry = entry?;
-            if recovery::is_journal(&entry.path()) {
-                paths.push(entry.path());
-            }
-        }
+        let mut paths = paths_in(data_dir)?;
+        paths.retain(|path| recovery::is_journal(path));
         recovery::sort_for_replay(&mut paths);
         // The notes of a partition are invalid if it was removed from the inventory since the last startup.
         let truncated = inventory::read(data_dir, drop)?.removed;

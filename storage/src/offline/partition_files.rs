@@ -93,6 +93,12 @@ impl PartitionFiles {
     }
 }
 
+/// The paths of all entries of a directory, in no particular order.
+pub(super) fn paths_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(dir)?;
+    entries.map(|entry| Ok(entry?.path())).collect()
+}
+
 /// A small text; `None` when there is no such file.
 fn text_of(path: &Path) -> io::Result<Option<String>> {
     let bytes = if_there(std::fs::read(path))?;

@@ -401,7 +401,7 @@ impl RepairPlan {
             .filter_map(|line| line.strip_prefix(NOTE_REMOVE))
         {
             keep(&self.dir.join(name), kept)?;
-            remove_if_there(&self.dir.join(name))?;
+            if_there(std::fs::remove_file(self.dir.join(name)))?;
         }
         for entry in std::fs::read_dir(&self.dir)? {
             let prepared = entry?.path();
@@ -412,7 +412,7 @@ impl RepairPlan {
             std::fs::rename(&prepared, &destination)?;
         }
         sync_directory(&self.dir)?;
-        remove_if_there(&self.dir.join(DAMAGED_FILE))?;
+        if_there(std::fs::remove_file(self.dir.join(DAMAGED_FILE)))?;
         sync_directory(&self.dir)
     }
 }
@@ -506,10 +506,6 @@ fn keep(file: &Path, kept: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
         Err(_) => std::fs::copy(file, &to).map(drop),
     }
-}
-
-pub(super) fn remove_if_there(file: &Path) -> io::Result<()> {
-    if_there(std::fs::remove_file(file)).map(drop)
 }
 
 impl fmt::Display for RepairStep {
