@@ -14,7 +14,7 @@ use crate::log::Hole;
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::opening::tail_scan::EndReason;
 use crate::log::reading::batch_rules::{EpochCheck, Misplaced, OffsetOrder};
-use crate::log::reading::scan::{ScanError, SegmentScan};
+use crate::log::reading::scan::{ScanError, SegmentScan, unreadable};
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
 use crate::scheduler::DiskScheduler;
 use crate::throttle::Throttle;
@@ -69,8 +69,7 @@ pub(crate) async fn check_segment(
     job: &ScrubJob,
     mut on_batch: impl AsyncFnMut(&[u8]) -> io::Result<()>,
 ) -> Result<(), SegmentFault> {
-    let segment_base = job.base_offset;
-    let order = OffsetOrder::of_segment(segment_base..job.end_offset, job.gaps_below);
+    let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
     let scan = SegmentScan::open(ring, pool, &job.path, order, job.bytes).await;
     let mut scan = scan.map_err(at(0))?;
     let mut epochs = EpochCheck::default();
@@ -80,12 +79,8 @@ pub(crate) async fn check_segment(
             break;
         };
         epochs.note(&job.epochs, &header);
-        if let Err(error) = on_batch(batch).await {
-            return Err(at(position)(ScanError::Io {
-                segment_base,
-                error,
-            }));
-        }
+        let paced = on_batch(batch).await.map_err(unreadable(job.base_offset));
+        paced.map_err(at(position))?;
     }
     scan.check_complete().map_err(at(job.bytes))?;
     let wrong_epoch = epochs.finish();

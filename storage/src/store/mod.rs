@@ -66,6 +66,7 @@ use crate::disk_account::DiskAccount;
 use crate::inventory::ListedPartition;
 use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
+use crate::log::writing::disk::write_file;
 use crate::recovery::salvage;
 use crate::scheduler::DiskScheduler;
 use runtime::event::Event;
@@ -311,6 +312,11 @@ impl Store {
 
     pub fn pool(&self) -> &ExtentPool {
         &self.pool
+    }
+
+    /// Writes a small file atomically. The caller syncs the directory.
+    pub(crate) async fn write_file(&self, path: &Path, bytes: impl AsRef<[u8]>) -> io::Result<()> {
+        write_file(&self.ring, &self.pool, path, bytes.as_ref()).await
     }
 
     /// Takes all logs of the store offline after a journal failure.

@@ -13,7 +13,6 @@ use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX, SALVAGE_EXTENS
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
 use crate::log::repair::incomplete;
-use crate::log::writing::disk::write_file;
 use crate::log::{Log, LogId};
 use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
@@ -188,7 +187,7 @@ impl Store {
     /// The file cannot be written.
     pub async fn save_aside_epoch(&self, directory: &SetAside, epoch: i32) -> io::Result<()> {
         let (path, text) = (directory.path.join(ASIDE_EPOCH_FILE), format!("{epoch}\n"));
-        write_file(&self.ring, &self.pool, &path, text.as_bytes()).await
+        self.write_file(&path, text).await
     }
 
     /// What [`Self::save_aside_epoch`] has recorded, if that is readable.

@@ -6,8 +6,7 @@ use runtime::ring::FileOptions;
 use thiserror::Error;
 
 use crate::log::partition_offsets::PartitionOffsets;
-use crate::log::writing::disk::{is_full, write_file};
-use crate::log::{Log, directory};
+use crate::log::{Log, directory, is_full};
 
 /// Why the log start offset could not be advanced.
 #[derive(Debug, Error)]
@@ -140,8 +139,7 @@ impl Log {
         self.dir.ensure(&self.store).await?;
         let path = self.dir.path.join(directory::OFFSETS_FILE);
         let ring = &self.store.ring;
-        let pool = &self.store.pool;
-        write_file(ring, pool, &path, offsets.to_text().as_bytes()).await?;
+        self.store.write_file(&path, offsets.to_text()).await?;
         ring.sync_dir(&self.dir.path).await?;
         // Sync the file too. Just after a file system failure, xfs reports a directory sync as
         // successful although the new name is lost; a file sync reports the error.

@@ -11,7 +11,6 @@ use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
-use crate::log::writing::disk::write_file;
 use crate::log::{Log, ReadError, StartOffsetError, directory};
 use crate::scheduler::DiskScheduler;
 
@@ -128,14 +127,13 @@ impl Log {
     /// together with the producer state and the leader epochs.
     pub(in crate::log) async fn start_after_tier(&self, tier: &TierEnd) -> io::Result<()> {
         let ring = &self.store.ring;
-        let pool = &self.store.pool;
         let dir = &self.dir.path;
         let end_offset = tier.end_offset;
         let staged = snapshot::encode(&RecoveryPoint::at_roll(end_offset), &tier.producers, None);
         let path = directory::staged_path(dir, end_offset);
-        write_file(ring, pool, &path, &staged).await?;
+        self.store.write_file(&path, &staged).await?;
         let path = dir.join(directory::EPOCHS_FILE);
-        write_file(ring, pool, &path, tier.epochs.to_text().as_bytes()).await?;
+        self.store.write_file(&path, tier.epochs.to_text()).await?;
         ring.sync_dir(dir).await?;
         self.save_offsets(PartitionOffsets {
             log_start: end_offset,

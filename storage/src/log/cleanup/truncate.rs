@@ -29,7 +29,6 @@ use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
-use crate::log::writing::disk::write_file;
 use crate::log::{Log, OpenError, directory, is_full};
 
 /// Why a log was not truncated.
@@ -314,11 +313,10 @@ impl Log {
         }
         let point = RecoveryPoint::at_roll(start_offset);
         let ring = &self.store.ring;
-        let pool = &self.store.pool;
         let dir = &self.dir.path;
         let path = directory::snapshot_path(dir, start_offset);
         let snapshot = snapshot::encode(&point, &Producers::default(), None);
-        write_file(ring, pool, &path, &snapshot).await?;
+        self.store.write_file(&path, &snapshot).await?;
         ring.sync_dir(dir).await?;
         for empty in self.list_files().await?.0 {
             unlink_segment(ring, dir, empty).await?;

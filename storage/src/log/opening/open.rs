@@ -33,7 +33,6 @@ use crate::log::repair::rebuild::Rebuild;
 use crate::log::repair::segment_end;
 use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
-use crate::log::writing::disk::write_file;
 use crate::log::writing::tail::Tail;
 use crate::log::{Log, LogConfig, LogId, OpenError, directory};
 use crate::store::Store;
@@ -526,7 +525,7 @@ impl Loaded {
     /// Durably makes the files match the scan: truncates segments after their last batch, and
     /// writes indexes and a recovery point where needed. Does nothing after a clean shutdown.
     pub(crate) async fn settle(mut self, store: &Store, dir: &Path) -> io::Result<Self> {
-        let (ring, pool) = (&store.ring, &store.pool);
+        let ring = &store.ring;
         let written_to = &self.scanned[self.scanned.len() - 1];
         let has_gaps = written_to.base_offset < self.offsets.gaps_below;
         if written_to.bytes > 0 && (written_to.is_in_backup || has_gaps) {
@@ -540,7 +539,7 @@ impl Loaded {
         if !is_covered && self.can_continue() {
             let segment = &self.scanned[last];
             settle_segment(ring, dir, segment, false).await?;
-            if settle_aborted(ring, pool, dir, segment, false).await? {
+            if settle_aborted(store, dir, segment, false).await? {
                 ring.sync_dir(dir).await?;
             }
             return Ok(self);
@@ -552,11 +551,11 @@ impl Loaded {
             changed |= settle_segment(ring, dir, segment, is_covered).await?;
             let end_offset = self.scanned.get(at + 1).map(|next| next.base_offset);
             changed |= settle_index(store, dir, segment, end_offset).await?;
-            new_names |= settle_aborted(ring, pool, dir, segment, is_covered).await?;
+            new_names |= settle_aborted(store, dir, segment, is_covered).await?;
         }
         if self.epochs != self.stored_epochs {
             let path = dir.join(directory::EPOCHS_FILE);
-            write_file(ring, pool, &path, self.epochs.to_text().as_bytes()).await?;
+            store.write_file(&path, self.epochs.to_text()).await?;
             new_names = true;
         }
         let (beyond, deleted): (Vec<i64>, Vec<i64>) = self
@@ -578,7 +577,7 @@ impl Loaded {
         if changed || new_names || !is_covered {
             let snapshot = snapshot::encode(&point, &self.producers, Some(&self.derived_files()));
             let path = directory::snapshot_path(dir, point.end_offset);
-            write_file(ring, pool, &path, &snapshot).await?;
+            store.write_file(&path, &snapshot).await?;
             ring.sync_dir(dir).await?;
             if self.snapshots.last() != Some(&point.end_offset) {
                 self.snapshots.push(point.end_offset);

@@ -5,9 +5,7 @@ use crate::durable_file;
 use crate::log::directory;
 use crate::log::indexes::index::{self, Index};
 use crate::log::opening::open::Scanned;
-use crate::log::writing::disk::write_file;
 use crate::store::Store;
-use runtime::extent::ExtentPool;
 use runtime::ring::{FileOptions, Ring};
 use std::io;
 use std::path::Path;
@@ -87,19 +85,19 @@ pub(in crate::log) async fn settle_index(
     };
     bytes.resize(kept_bytes, 0);
     bytes.extend(last_entries);
-    write_file(&store.ring, &store.pool, &path, &bytes).await?;
+    store.write_file(&path, &bytes).await?;
     Ok(true)
 }
 
 /// Durably makes a segment's transaction index file match the scan, and returns whether the
 /// directory needs a sync. Entries that a recovery point covers are already durable.
 pub(in crate::log) async fn settle_aborted(
-    ring: &Ring,
-    pool: &ExtentPool,
+    store: &Store,
     dir: &Path,
     segment: &Scanned,
     is_covered: bool,
 ) -> io::Result<bool> {
+    let ring = &store.ring;
     let bytes = segment.aborted.encode_from(0);
     let is_same = bytes == segment.aborted_file;
     if is_same && (is_covered || bytes.is_empty()) {
@@ -113,7 +111,7 @@ pub(in crate::log) async fn settle_aborted(
     } else if bytes.is_empty() {
         ring.unlink(&path).await?;
     } else {
-        write_file(ring, pool, &path, &bytes).await?;
+        store.write_file(&path, &bytes).await?;
     }
     Ok(true)
 }

@@ -139,7 +139,7 @@ impl SegmentScan {
     }
 }
 
-fn unreadable(segment_base: i64) -> impl Fn(io::Error) -> ScanError {
+pub(crate) fn unreadable(segment_base: i64) -> impl Fn(io::Error) -> ScanError {
     move |error| ScanError::Io {
         segment_base,
         error,

@@ -13,7 +13,6 @@ use runtime::ring::Ring;
 use crate::log::Log;
 use crate::log::directory::CORRUPT_FILE;
 use crate::log::partition_dir::size_of_file;
-use crate::log::writing::disk::write_file;
 
 /// The marker's name in a partition's directory.
 pub const FILE: &str = "incomplete-replica";
@@ -48,7 +47,7 @@ impl Log {
     /// The file cannot be written.
     pub async fn mark_incomplete(&self, reason: &str) -> io::Result<()> {
         let (ring, dir) = (&self.store.ring, &self.dir.path);
-        write_file(ring, &self.store.pool, &dir.join(FILE), reason.as_bytes()).await?;
+        self.store.write_file(&dir.join(FILE), reason).await?;
         ring.sync_dir(dir).await
     }
 }

@@ -20,7 +20,7 @@ use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::reading::scan::{ScanError, SegmentScan};
-use crate::log::writing::disk::{is_full, write_file};
+use crate::log::writing::disk::is_full;
 use crate::store::Store;
 
 pub(in crate::log) struct Rebuild<'a> {
@@ -245,7 +245,7 @@ impl Rebuild<'_> {
     }
 
     async fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        write_file(&self.store.ring, &self.store.pool, path, bytes).await?;
+        self.store.write_file(path, bytes).await?;
         self.store.ring.sync_dir(self.dir).await
     }
 }

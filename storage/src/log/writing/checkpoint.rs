@@ -22,7 +22,7 @@ use crate::log::directory;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
-use crate::log::writing::disk::{SegmentWriter, write_at, write_file, write_file_over};
+use crate::log::writing::disk::{SegmentWriter, write_at, write_file_over};
 use runtime::ring::FileOptions;
 
 /// How many times a note is repeated. With ten thousand partitions written in turn, most are idle
@@ -285,7 +285,7 @@ impl Log {
             state.epochs.to_text()
         };
         let path = self.dir.path.join(directory::EPOCHS_FILE);
-        let written = write_file(&self.store.ring, &self.store.pool, &path, text.as_bytes()).await;
+        let written = self.store.write_file(&path, text).await;
         if written.is_err() {
             self.state.borrow_mut().epochs_saved = false;
         }
