@@ -485,7 +485,9 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
 fn crash_test_seed() -> Option<u64> {
     let seed = std::env::var("TEST_DIRECT_WRITES_SEED").ok()?;
     let seed = seed.parse().ok()?;
-    tracing::warn!("TEST_DIRECT_WRITES_SEED is set: appends go to journal or segment at random");
+    tracing::warn!(
+        "TEST_DIRECT_WRITES_SEED is set: appends go to journal or segment, and commits overlap, at random"
+    );
     Some(seed)
 }
 

@@ -233,7 +233,7 @@ impl Engine {
             late_tail_bytes_max: 256 << 10,
             shard: 0,
             directory_locks: Default::default(),
-            scheduler: Arc::new(DiskScheduler::default().with_random_direct_writes(Some(0))),
+            scheduler: Arc::new(DiskScheduler::default().with_random_choices(Some(0))),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

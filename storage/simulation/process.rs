@@ -209,9 +209,8 @@ impl Process {
         }
         let rate = self.history.writes_per_second;
         let directory_locks = DirectoryLocks::default();
-        let scheduler = Arc::new(
-            DiskScheduler::new(rate).with_random_direct_writes(self.history.direct_writes_seed),
-        );
+        let scheduler =
+            Arc::new(DiskScheduler::new(rate).with_random_choices(self.history.direct_writes_seed));
         for shard in 0..plan.shards {
             let options = StoreOptions {
                 account: Default::default(),

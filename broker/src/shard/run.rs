@@ -115,7 +115,7 @@ pub(crate) struct SharedDisk {
     pub(crate) account: Arc<DiskAccount>,
 }
 
-/// With a seed, commits choose their direct writes at random.
+/// With a seed, commits choose their direct writes and their overlap at random.
 pub(crate) fn shared_disks(
     settings: &Settings,
     dirs: usize,
@@ -123,7 +123,7 @@ pub(crate) fn shared_disks(
 ) -> Vec<SharedDisk> {
     let rate = settings.limits.disk_writes_per_second;
     let disk = |_| SharedDisk {
-        scheduler: Arc::new(DiskScheduler::new(rate).with_random_direct_writes(random_seed)),
+        scheduler: Arc::new(DiskScheduler::new(rate).with_random_choices(random_seed)),
         account: Arc::new(DiskAccount::new(
             settings.limits.disk_reserve_bytes,
             settings.shards,

@@ -2,7 +2,7 @@
 
 import pytest
 
-# A debug build then chooses between journal and segment at random.
+# A debug build then chooses between journal and segment, and lets commits overlap, at random.
 RANDOM_WRITES = {"TEST_DIRECT_WRITES_SEED": "1"}
 
 

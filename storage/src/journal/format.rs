@@ -66,7 +66,8 @@ struct RawCommitHeader {
     sequence: U64,
     bytes: U32,
     entries_count: U32,
-    reserved: [u8; 8],
+    earlier_in_flight: U32,
+    reserved: [u8; 4],
 }
 
 /// [`EntryHeader`] as it is on disk.
@@ -208,6 +209,8 @@ pub struct CommitHeader {
     /// Header and entries, without the padding.
     pub bytes: u32,
     pub entries_count: u32,
+    /// How many commits before this one were not acknowledged when it was made.
+    pub earlier_in_flight: u32,
 }
 
 impl CommitHeader {
@@ -220,11 +223,18 @@ impl CommitHeader {
             sequence: raw.sequence.get(),
             bytes: raw.bytes.get(),
             entries_count: raw.entries_count.get(),
+            earlier_in_flight: raw.earlier_in_flight.get(),
         };
         let is_valid = raw.magic.get() == COMMIT_MAGIC
             && header.incarnation == incarnation
             && header.bytes as usize >= COMMIT_HEADER_BYTES;
         is_valid.then_some(header)
+    }
+
+    /// Whether the commit of this sequence was durable before this one was written, so that no crash can have torn it.
+    #[must_use]
+    pub fn confirms(&self, sequence: u64) -> bool {
+        sequence < self.sequence.saturating_sub(self.earlier_in_flight.into())
     }
 
     /// The space that the commit takes in the journal.
@@ -243,7 +253,8 @@ impl CommitHeader {
             sequence: self.sequence.into(),
             bytes: self.bytes.into(),
             entries_count: self.entries_count.into(),
-            reserved: [0; 8],
+            earlier_in_flight: self.earlier_in_flight.into(),
+            reserved: [0; 4],
         };
         let header_crc = crc32c_append(0, &raw.as_bytes()[COMMIT_CRC_COVERS_FROM..]);
         raw.crc.set(entries.fold(header_crc, crc32c_append));
@@ -420,6 +431,7 @@ mod tests {
             sequence,
             bytes: u32::try_from(COMMIT_HEADER_BYTES + body.len()).unwrap(),
             entries_count: u32::try_from(carried.len()).unwrap(),
+            earlier_in_flight: 0,
         };
         let mut commit = header.encode([body.as_slice()].into_iter()).to_vec();
         commit.extend_from_slice(&body);
@@ -505,7 +517,7 @@ mod tests {
         #[test]
         fn no_bytes_make_the_parser_panic(bytes in prop::collection::vec(any::<u8>(), 0..400), entries_count: u32) {
             let _superblock = Superblock::newest(&bytes);
-            let header = CommitHeader { incarnation: 0, sequence: 0, bytes: u32::try_from(bytes.len()).unwrap(), entries_count };
+            let header = CommitHeader { incarnation: 0, sequence: 0, bytes: u32::try_from(bytes.len()).unwrap(), entries_count, earlier_in_flight: 0 };
             let _whole = header.has_valid_crc(&bytes);
             let _entries = entries(&bytes, &header);
         }

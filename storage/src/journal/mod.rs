@@ -1,4 +1,4 @@
-//! The journal of one shard: a circular file, written with direct, synchronous writes, one at a
+//! The journal of one shard: a circular file, written with direct, synchronous writes, a few at a
 //! time. Shell; `format` and `space` hold the rules, `staging` the memory of a commit.
 //!
 //! A new journal is only preallocated, so creating it takes milliseconds. Zeros are written a
@@ -62,6 +62,7 @@ pub(crate) struct AllocatedCommit {
     /// The byte offset in the region.
     region_offset: u64,
     pub(crate) bytes: u64,
+    pub(crate) sequence: u64,
 }
 
 /// An open journal file and its write position.
@@ -73,7 +74,7 @@ pub(crate) struct Journal {
     superblock: Cell<Superblock>,
     space: RefCell<JournalSpace>,
     next_sequence: Cell<u64>,
-    /// Sequence after the last commit that is written.
+    /// The sequence of the first commit that is not acknowledged.
     written_sequence: Cell<u64>,
     prewriter: Prewriter,
     /// The file that a new one has replaced at startup. Closing it frees its space, which can take a second.
@@ -167,16 +168,22 @@ impl Journal {
             space.region_offset_of(position)
         };
         self.prewriter.reached(region_offset + bytes);
+        let earlier_in_flight = self.commits_in_flight();
         let sequence = self.next_sequence.replace(self.next_sequence.get() + 1);
-        let slices = staging.finish(self.superblock.get().incarnation, sequence);
+        let slices = staging.finish(
+            self.superblock.get().incarnation,
+            sequence,
+            earlier_in_flight,
+        );
         AllocatedCommit {
             slices,
             region_offset,
             bytes,
+            sequence,
         }
     }
 
-    /// Writes a commit, which is durable on return. Only one write may be in flight.
+    /// Writes a commit, which is durable on return.
     pub(crate) async fn write(&self, commit: &AllocatedCommit) -> io::Result<()> {
         self.prewriter
             .stay_out_of(commit.region_offset..commit.region_offset + commit.bytes)
@@ -186,9 +193,17 @@ impl Journal {
         let written = self
             .ring
             .write_at(&self.file, slices, position, WriteSync::Data);
-        written.await?;
-        self.written_sequence.set(self.written_sequence.get() + 1);
-        Ok(())
+        written.await
+    }
+
+    /// Records that the oldest commit in flight is durable.
+    pub(crate) fn acknowledge_next(&self) {
+        self.written_sequence.update(|sequence| sequence + 1);
+    }
+
+    /// The commits that are allocated and not acknowledged.
+    pub(crate) fn commits_in_flight(&self) -> u32 {
+        u32::try_from(self.next_sequence.get() - self.written_sequence.get()).unwrap_or(u32::MAX)
     }
 
     /// Every commit before this sequence can be read back.

@@ -61,12 +61,18 @@ impl Staging {
     }
 
     /// Fills in the header, with the checksum of the whole commit, and returns the slices to write.
-    pub(crate) fn finish(mut self, incarnation: u64, sequence: u64) -> Vec<ExtentSlice> {
+    pub(crate) fn finish(
+        mut self,
+        incarnation: u64,
+        sequence: u64,
+        earlier_in_flight: u32,
+    ) -> Vec<ExtentSlice> {
         let header = CommitHeader {
             incarnation,
             sequence,
             bytes: u32::try_from(self.bytes).unwrap_or(u32::MAX),
             entries_count: self.entries_count,
+            earlier_in_flight,
         };
         let mut front = COMMIT_HEADER_BYTES;
         let entries = self.blocks.iter().map(|block| {

@@ -1,6 +1,6 @@
 //! Reads the live commits of all journals of a directory. Shell; `journal::format` has the format.
 //!
-//! A corrupt commit that is followed by a valid one is reported, and reading continues after it.
+//! A corrupt commit that a later one confirms is reported, and reading continues after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -49,7 +49,7 @@ pub struct Entry {
     pub position: u64,
 }
 
-/// A run of missing or corrupt commits that is followed by a valid one.
+/// A run of missing or corrupt commits that a later one confirms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalCorruption {
     /// Byte of the file at which the first of them should be.
@@ -152,7 +152,8 @@ impl JournalFile {
         }
     }
 
-    /// Finds the valid commit with the lowest sequence above `sequence`, in the rest of the region.
+    /// Finds the valid commit with the lowest sequence above `sequence`, in the rest of the region. Returns `None` if no
+    /// commit confirms that of `sequence`, which a crash has then torn.
     fn later_commit(&self, from: u64, sequence: u64) -> io::Result<Option<(u64, Commit)>> {
         let region = self.superblock.region_bytes;
         let end = self.superblock.live_start + region;
@@ -162,22 +163,24 @@ impl JournalFile {
             .len()
             .saturating_sub(SUPERBLOCKS_BYTES);
         let mut later: Option<(u64, Commit)> = None;
+        let mut is_confirmed = false;
         let mut position = from;
         while position < end {
             if position % region >= written_bytes {
                 position = (position + 1).next_multiple_of(region); // the file ends before its region
                 continue;
             }
-            if let Some(commit) = self.commit_at(position % region, |found| found > sequence)?
-                && later
-                    .as_ref()
-                    .is_none_or(|(_, other)| commit.header.sequence < other.header.sequence)
-            {
-                later = Some((position, commit));
+            if let Some(commit) = self.commit_at(position % region, |found| found > sequence)? {
+                is_confirmed |= commit.header.confirms(sequence);
+                let is_above =
+                    |(_, other): &(u64, Commit)| other.header.sequence > commit.header.sequence;
+                if later.as_ref().is_none_or(is_above) {
+                    later = Some((position, commit));
+                }
             }
             position += PAGE_BYTES;
         }
-        Ok(later)
+        Ok(later.filter(|_| is_confirmed))
     }
 
     /// The entries of a corrupt commit, if its headers are still consistent.

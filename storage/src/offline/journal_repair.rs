@@ -135,6 +135,7 @@ fn copy(journal: &JournalFile, to: &Path) -> io::Result<()> {
         let header = CommitHeader {
             incarnation,
             sequence,
+            earlier_in_flight: 0,
             ..commit.header
         };
         region.extend_from_slice(&header.encode(std::iter::once(entries)));

@@ -1,4 +1,4 @@
-//! Reads the live commits of one journal in order, distinguishes a torn last write from corruption,
+//! Reads the live commits of one journal in order, distinguishes torn last writes from corruption,
 //! and empties the journal. Shell.
 
 use std::ops::Range;
@@ -116,8 +116,8 @@ impl JournalScan {
         Ok(None)
     }
 
-    /// Checks that no later commit follows the end. Only one write is in flight at a time, so only
-    /// the last commit can be torn.
+    /// Checks that no later commit confirms the first missing one. Commits that were in flight with it may be valid, and
+    /// were not acknowledged.
     pub(super) async fn check_end(&mut self) -> Result<(), RecoveryError> {
         if self.superblock.relaxed {
             // Commits were not synced one by one: any of the last may be missing.
@@ -139,7 +139,7 @@ impl JournalScan {
             let Some(header) = self.header_at(region_offset).await? else {
                 continue;
             };
-            if header.sequence > self.sequence
+            if header.confirms(self.sequence)
                 && self
                     .commit_at(region_offset, header.sequence)
                     .await?
@@ -240,7 +240,7 @@ pub(super) struct ScannedJournal {
 }
 
 impl ScannedJournal {
-    /// Discards all commits, which the segments now hold. A relaxed writer may have left valid
+    /// Discards all commits, which the segments now hold. A crash may have left valid
     /// commits after a missing one; a new incarnation ensures that they never follow new commits.
     /// The superblock is written even if there were no commits: the one read after a killed process
     /// may not be durable, and older commits must not become live again after a power failure.

@@ -217,7 +217,7 @@ impl Copy {
         }
         self.commits += 1;
         let bytes = staging.padded_bytes();
-        let slices = staging.finish(self.incarnation, self.commits);
+        let slices = staging.finish(self.incarnation, self.commits, 0);
         let position = SUPERBLOCKS_BYTES + self.bytes;
         self.ring
             .write_at(&self.file, slices, position, WriteSync::None)

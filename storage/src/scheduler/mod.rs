@@ -1,6 +1,6 @@
 //! Decides what all shards may write to one log directory, by what its disk completes. Pure: the time is a parameter.
 //!
-//! * Small journal commits and the metadata log begin at once.
+//! * Small journal commits and the metadata log begin at once. A store has several in flight if that helps (`overlap`).
 //! * All other writes together stay within a limit of bytes in flight (`queue_limit`). Shards take turns (`in_flight`),
 //!   and within a shard small writes pass large ones (`fair_queue`).
 //! * A commit without a small append waits until its shard's writes have begun, so that the next ones are larger.
@@ -15,6 +15,7 @@ mod direct;
 mod fair_queue;
 mod in_flight;
 mod operation_limit;
+mod overlap;
 mod policy;
 mod queue_limit;
 #[cfg(test)]
@@ -35,6 +36,7 @@ pub(crate) use self::direct::{DirectWrites, MEDIUM_BYTES_MIN};
 pub(crate) use self::fair_queue::FairQueue;
 pub(crate) use self::in_flight::{Permit, Waiter};
 pub(crate) use self::operation_limit::{OPERATION_BYTES, operations_of};
+pub(crate) use self::overlap::COMMITS_IN_FLIGHT_MAX;
 
 use self::atomics::{AtomicRate, CoveredTime, Minimum};
 use self::background::BackgroundRate;
@@ -133,6 +135,7 @@ struct Findings {
     /// Since startup.
     fastest_commit: Minimum,
     fast_latency_nanos: AtomicU64,
+    idle_latency_nanos: AtomicU64,
     /// By [`Resource`]. At most one is set.
     limits: [AtomicRate; 2],
     /// By [`Resource`]: the total length of the saturated windows.
@@ -169,9 +172,10 @@ impl DiskScheduler {
         }
     }
 
-    /// For crash tests: with a seed, every commit draws its share of direct writes, among appends of any size.
+    /// For crash tests: with a seed, every commit draws its share of direct writes, among appends of any size, and the
+    /// disk seems to have a latency in most intervals.
     #[must_use]
-    pub fn with_random_direct_writes(self, random_seed: Option<u64>) -> Self {
+    pub fn with_random_choices(self, random_seed: Option<u64>) -> Self {
         Self {
             random_seed,
             ..self
@@ -185,11 +189,34 @@ impl DiskScheduler {
 
     /// The share of the appends of medium size that bypass the journal.
     pub(crate) fn direct_share(&self, now: Duration) -> f64 {
-        let Some(seed) = self.random_seed else {
-            return self.found.direct_share.get().unwrap_or(0.0);
-        };
-        let random = SipHasher13::new_with_keys(seed, nanos(now)).finish();
-        (random % 3) as f64 / 2.0
+        match self.draw(now, 3) {
+            Some(halves) => halves as f64 / 2.0,
+            None => self.found.direct_share.get().unwrap_or(0.0),
+        }
+    }
+
+    /// With a seed, returns a random number below `count`.
+    fn draw(&self, now: Duration, count: u64) -> Option<u64> {
+        Some(SipHasher13::new_with_keys(self.random_seed?, nanos(now)).finish() % count)
+    }
+
+    /// Whether a commit takes so long on the idle disk that it pays to do more meanwhile.
+    pub fn has_latency(&self) -> bool {
+        self.idle_latency() >= overlap::LATENCY_MIN
+    }
+
+    fn idle_latency(&self) -> Duration {
+        Duration::from_nanos(self.found.idle_latency_nanos.load(Relaxed))
+    }
+
+    /// How long after a commit its store may begin the next one, or `None` if only after its end.
+    pub(crate) fn commit_spacing(&self, last_latency: Duration, now: Duration) -> Option<Duration> {
+        if let Some(eighths) = self.draw(now, 5) {
+            return (eighths < 4).then(|| last_latency.mul_f64(eighths as f64 / 8.0));
+        }
+        let spacing = overlap::spacing(self.idle_latency(), last_latency)?;
+        let has_spare_operations = !self.is_scarce() && self.operations.is_unused(now);
+        has_spare_operations.then_some(spacing)
     }
 
     /// Whether the disk has been saturated in the last seconds, or would be without direct writes.
@@ -329,6 +356,11 @@ impl DiskScheduler {
             fastest_commit: (self.interval.fastest_commit.take()).map(Duration::from_nanos),
         });
         (self.found.fast_latency_nanos).store(nanos(limit.fast_latency()), Relaxed);
+        let random_latency = self
+            .draw(time, 4)
+            .map(|count| overlap::LATENCY_MIN.mul_f64(count as f64));
+        let idle_latency = random_latency.or(limit.idle_latency).unwrap_or_default();
+        (self.found.idle_latency_nanos).store(nanos(idle_latency), Relaxed);
         self.in_flight.set_limit(limit.bytes());
     }
 

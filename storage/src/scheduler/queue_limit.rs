@@ -40,7 +40,7 @@ pub(super) struct Interval {
 pub(super) struct QueueLimit {
     bytes: f64,
     is_at_minimum: bool,
-    idle_latency: Option<Duration>,
+    pub(super) idle_latency: Option<Duration>,
     silent_intervals: u8,
 }
 

@@ -209,8 +209,7 @@ impl Store {
         if offline.is_empty() {
             return Ok(true);
         }
-        let reached = || self.failed.get() || self.journal.written_sequence() >= mark.sequence;
-        self.events.room.until(reached).await;
+        self.wait_for_commits_before(mark.sequence).await;
         self.check_not_failed()?;
         let before = self.journal.written_sequence();
         let done = before == self.journal.mark().sequence
@@ -256,6 +255,9 @@ impl Store {
     }
 
     async fn release(&self, mark: JournalMark) -> io::Result<()> {
+        // Later commits must not overwrite one that is still in flight.
+        self.wait_for_commits_before(mark.sequence).await;
+        self.check_not_failed()?;
         self.writes.count(1);
         let released = self.journal.release(mark).await;
         match &released {

@@ -1,6 +1,6 @@
 //! Group commit. At the end of a turn, everything that the shard's logs appended goes into one
-//! journal write. The next commit begins when that one is durable and enough appends are pending
-//! (`pace`). Shell.
+//! journal write. The next commit begins when enough appends are pending (`pace`), and when that one is durable or
+//! the scheduler lets them overlap. Commits are acknowledged in the order of their sequences. Shell.
 //!
 //! The path of an append to its acknowledgement:
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
@@ -28,7 +28,9 @@ use crate::journal::space::entry_bytes;
 use crate::journal::staging::Staging;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
-use crate::scheduler::{COMMIT_WAIT_MAX, DirectWrites, DiskScheduler};
+use crate::scheduler::{
+    COMMIT_WAIT_MAX, COMMITS_IN_FLIGHT_MAX, DirectWrites, DiskScheduler, Permit,
+};
 use runtime::{clock, tasks};
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -67,25 +69,35 @@ struct Gathered {
     commit: AllocatedCommit,
     covered: Vec<(Rc<Log>, Range<u64>)>,
     notes_count: usize,
+    appends_count: usize,
 }
 
 /// Runs commits until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     let has_work = |store: &Store| !store.pending.is_empty();
+    let mut next_begin = Duration::ZERO;
     while let Some(store) = wait_for_work(&store, &events.commit, has_work).await {
+        if store.journal.commits_in_flight() > 0 {
+            Box::pin(store.wait_for_overlap(next_begin)).await;
+        }
         store.wait_for_more_appends().await;
         // A full commit would not grow by waiting.
         if store.writes.is_busy() && !store.pending.was_commit_full.get() {
             Box::pin(store.wait_for_disk()).await;
         }
         store.writes.wait_for_operations(1).await;
-        let taken = store.pending.pace.borrow_mut().take();
-        store.commit().await;
-        store
-            .pending
-            .pace
-            .borrow_mut()
-            .committed(taken, clock::monotonic());
+        let Some(gathered) = store.gather() else {
+            continue;
+        };
+        let permit = store.writes.commit_turn(gathered.commit.bytes).await;
+        let now = clock::latest();
+        let last_latency = store.writes.last_commit_latency.get();
+        if let Some(spacing) = store.scheduler().commit_spacing(last_latency, now) {
+            next_begin = now + spacing;
+            tasks::spawn(async move { store.commit(gathered, permit).await }).detach();
+        } else {
+            store.commit(gathered, permit).await;
+        }
     }
 }
 
@@ -144,6 +156,20 @@ impl Store {
                 .is_enough(self.pending.bytes.get())
     }
 
+    /// Waits until no commit is in flight, or until `begin` if there may be one more and the core has nothing else to do.
+    async fn wait_for_overlap(&self, begin: Duration) {
+        let fewer_in_flight = |count| {
+            let is_over = move || self.journal.commits_in_flight() < count || self.failed.get();
+            self.events.room.until(is_over)
+        };
+        let may_overlap = async {
+            fewer_in_flight(COMMITS_IN_FLIGHT_MAX).await;
+            tasks::sleep_until(begin).await;
+            tasks::idle().await;
+        };
+        future::or(fewer_in_flight(1), may_overlap).await;
+    }
+
     async fn wait_for_more_appends(&self) {
         if pace::is_large_enough(self.pending.bytes.get()) {
             return;
@@ -196,18 +222,22 @@ impl Store {
         self.dirty.add(log, listed);
     }
 
-    /// Performs one commit, if anything is pending.
-    async fn commit(&self) {
-        self.check_invariants();
-        let Some(gathered) = self.gather() else {
-            return;
-        };
-        match self.write_commit(&gathered.commit).await {
+    /// Writes a commit, and acknowledges it after the earlier ones: recovery ends at the first commit that is missing.
+    async fn commit(&self, gathered: Gathered, permit: Option<Permit>) {
+        let written = self.write_commit(&gathered.commit, permit).await;
+        if written.is_ok() {
+            self.wait_for_commits_before(gathered.commit.sequence).await;
+        }
+        match written {
+            Ok(()) if self.failed.get() => {}
             Ok(()) => {
+                self.journal.acknowledge_next();
                 self.dirty.notes_written(gathered.notes_count);
                 for (log, commits) in gathered.covered {
                     log.committed(commits);
                 }
+                let pace = &mut self.pending.pace.borrow_mut();
+                pace.committed(gathered.appends_count, clock::monotonic());
             }
             Err(error) => self.fail(&format!("journal: {error}")),
         }
@@ -219,6 +249,12 @@ impl Store {
         }
         // Committed bytes take less room in the journal than was reserved for them.
         self.events.room.notify();
+    }
+
+    /// Waits until the commits before `sequence` are durable, or the store has failed.
+    pub(super) async fn wait_for_commits_before(&self, sequence: u64) {
+        let is_over = || self.journal.written_sequence() >= sequence || self.failed.get();
+        self.events.room.until(is_over).await;
     }
 
     /// Debug builds check these before every commit, in a time that depends only on its number of logs.
@@ -249,10 +285,19 @@ impl Store {
 
     /// Writes a commit, retrying while the disk is full: a copy-on-write file system needs space
     /// even to overwrite.
-    async fn write_commit(&self, commit: &AllocatedCommit) -> io::Result<()> {
+    async fn write_commit(
+        &self,
+        commit: &AllocatedCommit,
+        mut permit: Option<Permit>,
+    ) -> io::Result<()> {
         loop {
             let write = self.journal.write(commit);
-            match self.writes.commit(commit.bytes, write).await {
+            let written = self
+                .writes
+                .timed(Purpose::Journal, commit.bytes, write)
+                .await;
+            drop(permit.take());
+            match written {
                 Err(error) if is_full(&error) => self.wait_for_space().await?,
                 written => return written,
             }
@@ -260,6 +305,8 @@ impl Store {
     }
 
     fn gather(&self) -> Option<Gathered> {
+        self.check_invariants();
+        let appends_count = self.pending.pace.borrow_mut().take();
         let mut staging = Staging::new(&self.pool, self.journal.space().commit_bytes_max());
         let mut covered = Vec::with_capacity(self.pending.logs.borrow().len());
         let mut notes_count = 0;
@@ -289,6 +336,7 @@ impl Store {
             commit: self.journal.allocate(staging),
             covered,
             notes_count,
+            appends_count,
         })
     }
 }

@@ -32,11 +32,11 @@ impl Store {
         self.journal.was_unsynced
     }
 
-    /// The sequence of the commit that is being written, if any. One that waits for free space does not count.
+    /// The sequence of the oldest commit that is being written, if any. One that waits for free space does not count.
     pub fn commit_in_flight(&self) -> Option<u64> {
-        let written = self.journal.written_sequence();
-        let is_in_flight = written < self.journal.mark().sequence;
-        (is_in_flight && !self.failed.get() && !self.is_disk_full()).then_some(written)
+        let is_in_flight = self.journal.commits_in_flight() > 0;
+        (is_in_flight && !self.failed.get() && !self.is_disk_full())
+            .then(|| self.journal.written_sequence())
     }
 
     /// The partitions for which [`crate::log::Log::report_corruption`] was called since the last call.

@@ -34,6 +34,7 @@ pub(crate) struct Writes {
     commit_waiter: Arc<Waiter>,
     pub(super) counts: RefCell<WriteCounts>,
     pub(super) commit_times: RefCell<DurationHistogram>,
+    pub(super) last_commit_latency: Cell<Duration>,
     /// The end of the last wait for the budget, so that overlapping waits are counted once.
     budget_waited_until: Cell<Duration>,
     /// The number of [`Urgent`] guards.
@@ -66,6 +67,7 @@ impl Writes {
             commit_waiter: scheduler.in_flight.add_waiter(),
             counts: RefCell::default(),
             commit_times: RefCell::default(),
+            last_commit_latency: Cell::default(),
             budget_waited_until: Cell::default(),
             urgent: Cell::new(0),
         })
@@ -162,23 +164,17 @@ impl Writes {
         permit
     }
 
-    /// Performs a commit whose first operation has been counted.
-    pub(super) async fn commit(
-        &self,
-        bytes: u64,
-        write: impl Future<Output = io::Result<()>>,
-    ) -> io::Result<()> {
+    /// Waits until a commit whose first operation has been counted may begin. One commit waits at a time.
+    pub(super) async fn commit_turn(&self, bytes: u64) -> Option<Permit> {
         self.count(operations_of(bytes) - 1);
-        let _permit = if bytes >= LARGE_COMMIT_BYTES_MIN {
-            let arrival = clock::latest();
-            let permit = self.enter(&self.commit_waiter, bytes).await;
-            self.scheduler.queue_waited(arrival, clock::latest());
-            self.count_saturation(clock::latest() - arrival);
-            Some(permit)
-        } else {
-            None
-        };
-        self.timed(Purpose::Journal, bytes, write).await
+        if bytes < LARGE_COMMIT_BYTES_MIN {
+            return None;
+        }
+        let arrival = clock::latest();
+        let permit = self.enter(&self.commit_waiter, bytes).await;
+        self.scheduler.queue_waited(arrival, clock::latest());
+        self.count_saturation(clock::latest() - arrival);
+        Some(permit)
     }
 
     /// Performs a write of `bytes`, and reports it to the scheduler.
@@ -194,6 +190,7 @@ impl Writes {
         let is_commit = purpose == Purpose::Journal;
         if is_commit {
             self.commit_times.borrow_mut().record(end - begin);
+            self.last_commit_latency.set(end - begin);
         }
         self.counts.borrow_mut().add(purpose, bytes, end - begin);
         self.scheduler.completed(Completion {
