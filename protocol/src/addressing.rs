@@ -8,7 +8,7 @@ use std::ops::Range;
 use smallvec::SmallVec;
 use smol_str::SmolStr;
 
-use crate::codec::{ARRAY_ELEMENTS_MAX, DecodeError, Reader, Writer};
+use crate::codec::{ARRAY_ELEMENTS_MAX, DecodeError, Reader, TaggedFields, Writer};
 use crate::types::Uuid;
 
 /// A topic as a request identifies it: by name up to Produce v12 and Fetch v12, and by id after
@@ -163,8 +163,7 @@ impl TopicsForm {
 }
 
 /// Writes the tagged field `node_endpoints`, which is the same in Produce and Fetch.
-pub(crate) fn write_node_endpoints(writer: &mut Writer, endpoints: &[NodeEndpoint]) {
-    let mut tags = writer.tagged_fields();
+pub(crate) fn write_node_endpoints(tags: &mut TaggedFields<'_>, endpoints: &[NodeEndpoint]) {
     if !endpoints.is_empty() {
         tags.field(0, |writer| {
             writer.array(true, endpoints, |writer, endpoint| {
@@ -176,7 +175,6 @@ pub(crate) fn write_node_endpoints(writer: &mut Writer, endpoints: &[NodeEndpoin
             });
         });
     }
-    tags.finish();
 }
 
 impl LeaderHint {

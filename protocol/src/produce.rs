@@ -211,7 +211,9 @@ impl ProduceRequest {
             writer.i32(throttle_time_ms);
         }
         if version >= 10 {
-            write_node_endpoints(writer, node_endpoints);
+            let mut tags = writer.tagged_fields();
+            write_node_endpoints(&mut tags, node_endpoints);
+            tags.finish();
         } else if flexible {
             writer.empty_tagged_fields();
         }

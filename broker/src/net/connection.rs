@@ -89,6 +89,8 @@ pub(crate) struct Connection {
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The current request is behind others whose responses have not been sent.
     pub(crate) is_pipelined: Cell<bool>,
+    /// Counts the requests from the first pipelined fetch of a follower on. Each ends the wait of the fetch before it.
+    follower_requests: Cell<u64>,
     /// The broker has closed it. If only the peer has, the requests that it sent before are still served.
     is_shut_down: Cell<bool>,
     /// Its writer has a response, as opposed to waiting for one.
@@ -152,6 +154,7 @@ impl Connection {
             traffic: TrafficCounter::default(),
             share_sessions: RefCell::default(),
             is_pipelined: Cell::new(false),
+            follower_requests: Cell::new(0),
             is_shut_down: Cell::new(false),
             is_sending: Cell::new(false),
             response_permit: Cell::new(None),
@@ -271,6 +274,24 @@ impl Connection {
 
     fn end(&self) {
         self.has_ended.set(true);
+        self.wake_delayed_request();
+    }
+
+    /// Begins to number the requests, unless that has happened before, and returns the number of the current one.
+    pub(crate) fn number_follower_requests(&self) -> u64 {
+        self.follower_requests.update(|number| number.max(1));
+        self.follower_requests.get()
+    }
+
+    pub(crate) fn has_request_after(&self, number: u64) -> bool {
+        self.follower_requests.get() > number
+    }
+
+    fn is_pipelining_follower(&self) -> bool {
+        self.follower_requests.get() > 0
+    }
+
+    fn wake_delayed_request(&self) {
         if let Some(waker) = self.end_waker.take() {
             waker.wake();
         }
@@ -616,6 +637,10 @@ async fn read_requests(
         if is_muted() && !connection.wait_while_muted(async || true).await {
             break;
         }
+        if connection.is_pipelining_follower() {
+            connection.follower_requests.update(|number| number + 1);
+            connection.wake_delayed_request();
+        }
         if let Some(destination) = handover::destination(connection, &frame) {
             return Ok(Some(Box::new(Departure {
                 destination,
@@ -673,7 +698,9 @@ async fn dispatch(
         )
     });
     let waiting_requests = &connection.shard.clients.waiting_requests;
-    let may_read_on = !connection.is_pipelined.get() || result.charge_if_pending(waiting_requests);
+    let may_read_on = !connection.is_pipelined.get()
+        || connection.is_pipelining_follower()
+        || result.charge_if_pending(waiting_requests);
     response_queue.push(Some(timing), result);
     if let Some(unsent) = unsent {
         response_queue.count_last(unsent);

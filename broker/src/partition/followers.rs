@@ -44,6 +44,8 @@ struct Follower {
     /// The time of its last fetch. `leader_end` is the leader's log end offset at that time.
     fetched_at: Duration,
     leader_end: i64,
+    /// An earlier `fetched_at` and `leader_end`, up to which it has been sent everything but has not reported it.
+    catching_up: Option<(Duration, i64)>,
     /// When it was last caught up with the leader; `None` if it never was.
     caught_up_at: Option<Duration>,
     /// No fetch before this time lets it join the ISR.
@@ -60,9 +62,18 @@ impl Follower {
             start_offset: -1,
             fetched_at: Duration::ZERO,
             leader_end: 0,
+            catching_up: None,
             caught_up_at,
             joins_from: Duration::ZERO,
         }
+    }
+
+    /// Counts it as caught up at the time of `catching_up`, if it has now reported all that the leader had then.
+    fn note_catching_up(&mut self, fetch_offset: i64) {
+        let reached = self
+            .catching_up
+            .take_if(|(_, leader_end)| fetch_offset >= *leader_end);
+        self.caught_up_at = self.caught_up_at.max(reached.map(|(time, _)| time));
     }
 
     fn is_caught_up(&self, leader_end: i64, now: Duration, lag_max: Duration) -> bool {
@@ -78,6 +89,8 @@ pub(crate) struct FollowerFetch {
     pub(crate) log_start_offset: i64,
     /// The follower has every record before this offset.
     pub(crate) fetch_offset: i64,
+    /// It has been sent every record before this offset. That is more while a pipelining follower writes.
+    pub(crate) sent_offset: i64,
 }
 
 /// The leader's log end offset at a point in time.
@@ -228,14 +241,15 @@ impl Followers {
         };
         let offset = fetch.fetch_offset;
         let has_deleted = fetch.log_start_offset > follower.start_offset;
-        let caught_up_at = if offset >= at.log_end {
-            Some(at.now)
-        } else if follower.end_offset.is_some() && offset >= follower.leader_end {
-            Some(follower.fetched_at)
-        } else {
-            None
-        };
-        follower.caught_up_at = follower.caught_up_at.max(caught_up_at);
+        follower.note_catching_up(offset);
+        if follower.end_offset.is_some() && fetch.sent_offset >= follower.leader_end {
+            let previous_fetch = (follower.fetched_at, follower.leader_end);
+            follower.catching_up.get_or_insert(previous_fetch);
+            follower.note_catching_up(offset);
+        }
+        if offset >= at.log_end {
+            follower.caught_up_at = follower.caught_up_at.max(Some(at.now));
+        }
         *follower = Follower {
             broker_epoch: fetch.broker_epoch,
             end_offset: Some(offset),
@@ -411,6 +425,7 @@ mod tests {
             broker_epoch: 7,
             log_start_offset,
             fetch_offset,
+            sent_offset: fetch_offset,
         }
     }
 
@@ -434,6 +449,23 @@ mod tests {
         assert_eq!(replicated(&followers, at(10, 40)), Some(9));
         followers.apply_committed_isr(isr(&[1], 2));
         assert_eq!(replicated(&followers, at(10, 80)), Some(i64::MAX));
+    }
+
+    #[test]
+    fn a_pipelining_follower_stays_in_sync_only_while_it_writes_what_it_is_sent() {
+        for (is_writing, is_removed) in [(true, false), (false, true)] {
+            let mut followers = led_by_1(&[1, 2], 0);
+            for second in 1..100 {
+                let log_end = 10 * i64::try_from(second).unwrap();
+                let written = if is_writing { (log_end - 40).max(0) } else { 0 };
+                let fetch = FollowerFetch {
+                    sent_offset: log_end - 10,
+                    ..fetch(0, written)
+                };
+                followers.fetched(2, fetch, at(log_end, second));
+            }
+            assert_eq!(followers.maybe_shrink_isr(at(990, 99)), is_removed);
+        }
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! How many bytes a follower requests in a fetch. Pure.
 //!
-//! A fetch offset must be durable, so a fetcher transfers one response in each round trip and disk write. Unless the
-//! limits are configured, they therefore grow with a backlog. Every fetcher may request the base size, and what it
-//! requests beyond that comes out of one budget of its shard. Partitions with a backlog share a response evenly, so
-//! that the others do not wait for many large responses in a row.
+//! A fetcher may have a certain number of bytes on their way to its disk. Unless the limits are configured, that number
+//! grows with a backlog. Every fetcher may have the base size, and what it takes beyond that comes out of one budget of
+//! its shard. With pipelining the bytes arrive in several responses, so that other partitions do not wait for a large one.
+//! Otherwise they are one response, which the partitions with a backlog share evenly.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ use std::time::Duration;
 use config::replication::ReplicationSettings;
 use protocol::partition_id::PartitionId;
 
+use crate::replication::FETCHES_IN_FLIGHT_MAX;
+
 /// A fetch requests at most this many times the bytes of the previous response.
 const GROWTH_FACTOR: usize = 8;
 /// The largest response, as a multiple of the base size.
@@ -20,6 +22,8 @@ const BASE_FACTOR_MAX: usize = 32;
 /// On a slow network or disk a backlog gets only what takes about this long. The produces to all other partitions of
 /// the fetcher wait for each round.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(250);
+/// With pipelining, small responses come between the large ones. They count only after this time without a large one.
+const GROWTH_KEPT_FOR: Duration = Duration::from_secs(1);
 /// A partition that gets no records for this long has no backlog.
 const BACKLOG_EXPIRY: Duration = Duration::from_secs(30);
 
@@ -63,6 +67,7 @@ impl Drop for Grant {
 #[derive(Debug)]
 pub(super) struct FetchSize {
     adapts: bool,
+    is_pipelined: bool,
     partition_base: usize,
     response_base: usize,
     /// `replica.fetch.response.max.bytes`. Many partitions may get this much together, even if slow or throttled.
@@ -71,7 +76,9 @@ pub(super) struct FetchSize {
     extra_wanted: usize,
     /// What can be transferred and written in `ROUND_TIME_MAX`, at the speed of the last round.
     bytes_in_time: usize,
-    /// The memory for the response in flight.
+    /// When the last round ended that lets the next one grow.
+    grown_at: Duration,
+    /// The memory for the responses in flight.
     grant: Option<Rc<Grant>>,
     /// The partitions with a backlog, and when each last received records.
     backlogged: BTreeMap<PartitionId, Duration>,
@@ -80,7 +87,7 @@ pub(super) struct FetchSize {
 /// A response that has been applied.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Round {
-    /// Of its records.
+    /// Of its records, and of those that were probably on their way behind it.
     pub(super) bytes: usize,
     /// Since its request was sent.
     pub(super) time: Duration,
@@ -99,31 +106,49 @@ impl FetchSize {
         }
         Self {
             adapts: settings.adapts_fetch_size,
+            is_pipelined: false,
             partition_base: bases.0,
             response_base: bases.1,
             response_usual,
             extra_wanted: 0,
             bytes_in_time: 0,
+            grown_at: Duration::ZERO,
             grant: None,
             backlogged: BTreeMap::new(),
         }
     }
 
     /// Takes the memory for the next response out of the shard's `budget`.
-    pub(super) fn begin_round(&mut self, memory: &Rc<FetchMemory>, budget: usize) {
+    pub(super) fn begin_round(
+        &mut self,
+        memory: &Rc<FetchMemory>,
+        budget: usize,
+        is_pipelined: bool,
+    ) {
+        self.is_pipelined = is_pipelined;
         self.grant = None;
         if self.extra_wanted > 0 {
             self.grant = Some(Rc::new(memory.grant(self.extra_wanted, budget)));
         }
     }
 
-    /// The memory of this round, to be held as long as a part of its response.
+    /// The memory of this round, to be held as long as a part of its response. With pipelining, all rounds share one.
     pub(super) fn grant(&self) -> Option<Rc<Grant>> {
-        self.grant.clone()
+        self.grant.clone().filter(|_| !self.is_pipelined)
+    }
+
+    pub(super) fn unwritten_bytes_max(&self) -> usize {
+        self.response_base + self.grant.as_ref().map_or(0, |grant| grant.bytes)
     }
 
     pub(super) fn response_bytes_max(&self) -> usize {
-        self.response_base + self.grant.as_ref().map_or(0, |grant| grant.bytes)
+        let responses = if self.is_pipelined {
+            FETCHES_IN_FLIGHT_MAX
+        } else {
+            1
+        };
+        self.response_base
+            .max(self.unwritten_bytes_max() / responses)
     }
 
     pub(super) fn partition_bytes_max(&self, id: PartitionId) -> usize {
@@ -161,19 +186,23 @@ impl FetchSize {
     }
 
     pub(super) fn end_round(&mut self, round: Round, now: Duration) {
-        self.grant = None;
-        self.extra_wanted = 0;
         if !self.grows_after(round.bytes) {
+            if !self.is_pipelined || now >= self.grown_at + GROWTH_KEPT_FOR {
+                self.extra_wanted = 0;
+            }
             return;
         }
+        self.grown_at = now;
         self.backlogged.retain(|_, at| now < *at + BACKLOG_EXPIRY);
         let in_time = round.bytes as u128 * ROUND_TIME_MAX.as_micros();
         self.bytes_in_time =
             usize::try_from(in_time / round.time.as_micros().max(1)).unwrap_or(usize::MAX);
-        let bytes_max = if round.is_throttled {
+        let largest = BASE_FACTOR_MAX * self.response_base;
+        let bytes_max = if self.is_pipelined {
+            self.bytes_in_time.clamp(self.response_base, largest)
+        } else if round.is_throttled {
             self.response_usual
         } else {
-            let largest = BASE_FACTOR_MAX * self.response_base;
             self.bytes_in_time.min(largest).max(self.response_usual)
         };
         self.extra_wanted = bytes_max.min(GROWTH_FACTOR * round.bytes) - self.response_base;
@@ -197,7 +226,7 @@ mod tests {
     fn rounds(size: &mut FetchSize, budget: usize, millis: u64, is_throttled: bool) -> [usize; 4] {
         let memory = Rc::default();
         [(); 4].map(|()| {
-            size.begin_round(&memory, budget);
+            size.begin_round(&memory, budget, false);
             let bytes = size.partition_bytes_max(id(0));
             assert!(bytes <= size.response_bytes_max());
             size.received(id(0), bytes, is_throttled, Duration::ZERO);
@@ -220,6 +249,28 @@ mod tests {
     }
 
     #[test]
+    fn with_pipelining_the_bytes_arrive_in_several_responses() {
+        let mut size = FetchSize::new(&settings());
+        let mut limits_after = |bytes, millis, now_ms| {
+            let round = Round {
+                bytes,
+                time: Duration::from_millis(millis),
+                is_throttled: false,
+            };
+            size.end_round(round, Duration::from_millis(now_ms));
+            size.begin_round(&Rc::default(), 128 * MIB, true);
+            [
+                size.unwritten_bytes_max() / MIB,
+                size.response_bytes_max() / MIB,
+            ]
+        };
+        assert_eq!(limits_after(8 * MIB, 20, 0), [32, 4]);
+        assert_eq!(limits_after(100, 1, 999), [32, 4]);
+        assert_eq!(limits_after(100, 1, 1000), [1, 1]);
+        assert_eq!(limits_after(2 * MIB, 250, 2000), [2, 1]);
+    }
+
+    #[test]
     fn on_a_slow_link_the_limits_are_the_defaults_of_the_settings() {
         let mut size = FetchSize::new(&settings());
         assert_eq!(rounds(&mut size, 128 * MIB, 2000, false), [1; 4]);
@@ -229,7 +280,7 @@ mod tests {
             is_throttled: false,
         };
         size.end_round(round, Duration::ZERO);
-        size.begin_round(&Rc::default(), 128 * MIB);
+        size.begin_round(&Rc::default(), 128 * MIB, false);
         assert_eq!(size.partition_bytes_max(id(0)), MIB);
         assert_eq!(size.response_bytes_max(), 10 * MIB);
     }
@@ -252,7 +303,7 @@ mod tests {
         rounds(&mut size, 128 * MIB, 20, false);
         (1..4).for_each(|index| size.received(id(index), MIB, false, Duration::ZERO));
         size.received(id(4), 100, false, Duration::ZERO);
-        size.begin_round(&Rc::default(), 128 * MIB);
+        size.begin_round(&Rc::default(), 128 * MIB, false);
         let limits = [0, 3, 4].map(|index| size.partition_bytes_max(id(index)) / MIB);
         assert_eq!(limits, [8, 8, 1]);
     }

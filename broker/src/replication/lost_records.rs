@@ -27,7 +27,8 @@ use runtime::{clock, tasks};
 use crate::partition::Partition;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::plan::Position;
-use crate::replication::update::{Change, Fetched, Update, apply_all, position};
+use crate::replication::receive::Source;
+use crate::replication::update::{Change, Fetched, Update, WriteWait, apply_all, position};
 use crate::replication::{apply_assignment, peer_fetch};
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
@@ -260,21 +261,17 @@ async fn copy_next(
     let Some((peer, records, since)) = latest else {
         return Ok(ControlFlow::Break(()));
     };
-    let update = Update {
-        id,
-        partition: Rc::clone(partition),
-        before,
-        change: Change::Append(Fetched {
-            records,
-            high_watermark: -1,
-            log_start_offset: -1,
-            first_epoch: 0,
-            // These records were accepted before, so they may use the reserve.
-            lacks_space: false,
-            _grant: None,
-        }),
+    let fetched = Fetched {
+        records,
+        high_watermark: -1,
+        log_start_offset: -1,
+        first_epoch: 0,
+        // These records were accepted before, so they may use the reserve.
+        lacks_space: false,
+        source: Source::default(),
     };
-    for (_, outcome) in apply_all(Rc::clone(shard), vec![update]).await {
+    let update = Update::new(id, Rc::clone(partition), before, Change::Append(fetched));
+    for (_, outcome) in apply_all(Rc::clone(shard), vec![update], WriteWait::Always).await {
         if let Err(error) = outcome {
             // A failure of this broker's disk is no reason to give up the peer, whereas corrupt records are.
             if !partition.log().has_failed() && !partition.log().store().is_disk_full() {

@@ -4,8 +4,6 @@
 //! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
-mod bulk;
-mod bulk_fetcher;
 mod fetch_size;
 pub(crate) mod fetcher;
 pub(crate) mod isr_changes;
@@ -16,7 +14,9 @@ pub(crate) mod peer_fetch;
 pub(crate) mod peers;
 mod plan;
 mod progress;
+mod receive;
 mod removal;
+mod requests;
 pub(crate) mod response;
 pub(crate) mod throttle;
 mod update;
@@ -37,6 +37,9 @@ use crate::replication::peers::Peers;
 use crate::replication::removal::Removals;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
+
+/// The most fetches that a follower has in flight on one connection.
+pub(crate) const FETCHES_IN_FLIGHT_MAX: usize = 8;
 
 /// The replication state of one shard.
 #[derive(Default)]

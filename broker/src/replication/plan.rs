@@ -3,6 +3,10 @@
 //! In a fetch session (KIP-227) a request lists only the partitions that changed since the previous one, so idle
 //! partitions cost nothing. A leader may decline to create a session. Every request then lists all partitions, those
 //! that have waited longest first, because the leader fills its response in request order.
+//!
+//! With a leader that accepts pipelining, a partition stays in the session while its records are written, and the leader
+//! continues after what it has sent. The plan then keeps the durable position. Whenever a response cannot be appended,
+//! the partition is *reset*: the responses in flight are ignored for it, and a request has the leader start over.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +19,8 @@ use protocol::partition_id::PartitionId;
 use crate::replication::fetch_size::FetchSize;
 use crate::shard::fetch_sessions::{EPOCH_INITIAL, next_epoch};
 
-/// How long a request waits at the leader while a partition is suspended, which cannot join a request in flight.
+/// How long a request waits at the leader while a partition is suspended, which without pipelining cannot join a request in
+/// flight.
 const WAIT_WHILE_SUSPENDED: Duration = Duration::from_millis(20);
 
 /// The position of a replica, as reported to its leader.
@@ -44,6 +49,25 @@ struct Progress {
     moved_at: u64,
     /// It had reached the leader's high watermark in the last response.
     is_caught_up: bool,
+    /// A response has not continued at the log's end, as happens in compacted records.
+    has_gaps: bool,
+    /// `None` from a reset until a request lists the partition.
+    reported: Option<Reported>,
+}
+
+/// A position, with the first request whose response applies to it.
+#[derive(Debug, Clone, Copy)]
+struct Reported {
+    position: Position,
+    first_request: u64,
+}
+
+/// What a request says about a replica.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Listed {
+    pub(super) position: Position,
+    /// A replication throttle may apply.
+    pub(super) is_throttled: bool,
 }
 
 /// The partitions that are fetched from one leader.
@@ -62,6 +86,11 @@ pub(super) struct Plan {
     sequence: u64,
     session_id: i32,
     session_epoch: i32,
+    /// The number of the last request, and of the last one before the current session.
+    last_request: u64,
+    last_request_before_session: u64,
+    /// The leader has accepted pipelining for the session.
+    is_pipelined: bool,
 }
 
 impl Plan {
@@ -71,6 +100,11 @@ impl Plan {
         if !self.is_being_updated(id) {
             self.resume(id);
         }
+    }
+
+    /// Whether the leader's session still has a partition that was removed.
+    pub(super) fn is_left_in_session(&self, id: PartitionId) -> bool {
+        !self.partitions.contains_key(&id) && self.in_session.contains(&id)
     }
 
     pub(super) fn remove(&mut self, id: PartitionId) {
@@ -90,7 +124,12 @@ impl Plan {
         self.partitions.is_empty()
     }
 
-    pub(super) fn is_being_updated(&self, id: PartitionId) -> bool {
+    /// Whether a partition is neither removed nor suspended.
+    pub(super) fn takes_outcomes(&self, id: PartitionId) -> bool {
+        self.partitions.contains_key(&id) && !self.is_being_updated(id)
+    }
+
+    fn is_being_updated(&self, id: PartitionId) -> bool {
         matches!(self.paused.get(&id), Some(Pause::Suspended(_)))
     }
 
@@ -103,14 +142,81 @@ impl Plan {
         self.to_send.iter().copied()
     }
 
-    /// Records that the replica's position differs from the one last sent to the leader.
-    pub(super) fn moved(&mut self, id: PartitionId) {
+    pub(super) fn is_pipelined(&self) -> bool {
+        self.is_pipelined
+    }
+
+    pub(super) fn last_request(&self) -> u64 {
+        self.last_request
+    }
+
+    /// How many partitions the next request would list or forget.
+    pub(super) fn changes(&self) -> usize {
+        self.to_send.len() + self.left.len()
+    }
+
+    /// Whether a request belongs to the current session.
+    pub(super) fn is_of_session(&self, request: u64) -> bool {
+        request > self.last_request_before_session
+    }
+
+    /// Whether the response to a request applies to a partition.
+    pub(super) fn accepts(&self, id: PartitionId, request: u64) -> bool {
+        let reported = self
+            .partitions
+            .get(&id)
+            .and_then(|progress| progress.reported);
+        reported.is_some_and(|reported| reported.first_request <= request)
+    }
+
+    /// The durable position of a partition whose responses the leader continues.
+    pub(super) fn continued_position(&self, id: PartitionId) -> Option<Position> {
+        let reported = self.partitions.get(&id)?.reported;
+        reported
+            .filter(|_| self.is_pipelined)
+            .map(|reported| reported.position)
+    }
+
+    /// Ignores the responses in flight for a partition, and lists it in the next request.
+    pub(super) fn reset(&mut self, id: PartitionId) {
         let Some(progress) = self.partitions.get_mut(&id) else {
             return;
         };
-        self.sequence += 1;
-        progress.moved_at = self.sequence;
+        progress.reported = None;
         if !self.paused.contains_key(&id) {
+            self.to_send.insert(id);
+        }
+    }
+
+    /// Resets a partition whose response has skipped offsets. Until it has caught up, it gets one response at a time.
+    pub(super) fn reset_at_gap(&mut self, id: PartitionId) {
+        if let Some(progress) = self.partitions.get_mut(&id) {
+            progress.has_gaps = true;
+        }
+        self.reset(id);
+    }
+
+    /// Records that the response to a request is durable up to `position`. Responses may complete in any order.
+    pub(super) fn written(&mut self, id: PartitionId, request: u64, mut position: Position) {
+        let Some(progress) = self.partitions.get_mut(&id) else {
+            return;
+        };
+        let Some(reported) = progress
+            .reported
+            .as_mut()
+            .filter(|reported| reported.first_request <= request)
+        else {
+            return;
+        };
+        if position.end_offset < reported.position.end_offset {
+            position = Position {
+                start_offset: position.start_offset,
+                ..reported.position
+            };
+        }
+        if std::mem::replace(&mut reported.position, position) != position {
+            self.sequence += 1;
+            progress.moved_at = self.sequence;
             self.to_send.insert(id);
         }
     }
@@ -123,6 +229,7 @@ impl Plan {
     pub(super) fn set_caught_up(&mut self, id: PartitionId, is_caught_up: bool) {
         if let Some(progress) = self.partitions.get_mut(&id) {
             progress.is_caught_up = is_caught_up;
+            progress.has_gaps &= !is_caught_up;
         }
     }
 
@@ -151,7 +258,8 @@ impl Plan {
     }
 
     fn leave_out(&mut self, id: PartitionId, pause: Pause) {
-        if self.partitions.contains_key(&id) {
+        if let Some(progress) = self.partitions.get_mut(&id) {
+            progress.reported = None;
             self.paused.insert(id, pause);
             self.take_out(id);
         }
@@ -186,6 +294,7 @@ impl Plan {
         let waits = self.paused.values().map(|pause| match pause {
             // rounded up, because the request has whole milliseconds
             Pause::Until(until) => until.saturating_sub(now) + Duration::from_millis(1),
+            Pause::Suspended(_) if self.is_pipelined => configured,
             Pause::Suspended(_) => WAIT_WHILE_SUSPENDED,
         });
         waits.fold(configured, Duration::min)
@@ -195,42 +304,37 @@ impl Plan {
     /// The request names the previous session, so that the leader closes it.
     pub(super) fn begin_session(&mut self) {
         self.session_epoch = EPOCH_INITIAL;
+        self.is_pipelined = false;
+        self.last_request_before_session = self.last_request;
+        for progress in self.partitions.values_mut() {
+            progress.reported = None;
+        }
         self.in_session.clear();
         self.left.clear();
         let ids = self.partitions.keys().copied();
         self.to_send = ids.filter(|id| !self.paused.contains_key(id)).collect();
     }
 
-    /// Builds the next request. `position_of` returns a replica's position; a replica without one is left out.
+    /// Builds the next request. A replica for which `describe` returns `None` is left out.
     pub(super) fn request(
         &mut self,
         replica: ReplicaState,
         settings: &ReplicationSettings,
         size: &FetchSize,
         now: Duration,
-        position_of: impl Fn(PartitionId) -> Option<Position>,
+        describe: impl Fn(PartitionId, Option<Position>) -> Option<Listed>,
     ) -> FetchRequest {
         self.check_invariants();
+        self.last_request += 1;
         let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_send).into_iter().collect();
         if self.session_epoch == EPOCH_INITIAL {
             self.sort_by_last_progress(&mut ids);
         }
         let wait_max = self.wait_max(settings.fetch_wait_max, now);
-        let limit = |bytes: usize| i32::try_from(bytes).unwrap_or(i32::MAX);
         let mut topics: Vec<FetchTopic> = Vec::new();
         for id in ids {
-            let Some(position) = position_of(id) else {
+            let Some(partition) = self.list(id, size, &describe) else {
                 continue;
-            };
-            self.in_session.insert(id);
-            let partition = FetchPartition {
-                partition: id.index,
-                current_leader_epoch: position.leader_epoch,
-                fetch_offset: position.end_offset,
-                last_fetched_epoch: position.last_epoch,
-                log_start_offset: position.start_offset,
-                partition_max_bytes: limit(size.partition_bytes_max(id)),
-                ..Default::default()
             };
             match topics.last_mut() {
                 Some(topic) if topic.topic_id == id.topic_id => topic.partitions.push(partition),
@@ -241,6 +345,10 @@ impl Plan {
                 }),
             }
         }
+        let session_epoch = self.session_epoch;
+        if self.is_pipelined {
+            self.session_epoch = next_epoch(session_epoch);
+        }
         FetchRequest {
             // Up to version 14, which is the newest of Kafka 3.4, the follower is named here.
             replica_id: replica.replica_id,
@@ -248,12 +356,46 @@ impl Plan {
             max_wait_ms: i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX),
             min_bytes: settings.fetch_bytes_min,
             max_bytes: limit(size.response_bytes_max()),
+            unwritten_bytes_max: limit(size.unwritten_bytes_max().max(1)),
             session_id: self.session_id,
-            session_epoch: self.session_epoch,
+            session_epoch,
             topics,
             forgotten_topics_data: self.forgotten(),
             ..Default::default()
         }
+    }
+
+    /// Lists a partition in the request that is being built. `describe` gets its [`Self::continued_position`].
+    fn list(
+        &mut self,
+        id: PartitionId,
+        size: &FetchSize,
+        describe: impl Fn(PartitionId, Option<Position>) -> Option<Listed>,
+    ) -> Option<FetchPartition> {
+        let progress = self.partitions.get_mut(&id)?;
+        let continued = progress.reported.filter(|_| self.is_pipelined);
+        let Listed {
+            position,
+            is_throttled,
+        } = describe(id, continued.map(|reported| reported.position))?;
+        if continued.is_none() {
+            self.in_session.insert(id);
+            progress.reported = Some(Reported {
+                position,
+                first_request: self.last_request,
+            });
+        }
+        Some(FetchPartition {
+            partition: id.index,
+            current_leader_epoch: position.leader_epoch,
+            fetch_offset: position.end_offset,
+            last_fetched_epoch: position.last_epoch,
+            log_start_offset: position.start_offset,
+            partition_max_bytes: limit(size.partition_bytes_max(id)),
+            is_reset: self.is_pipelined && continued.is_none(),
+            waits_for_write: is_throttled || progress.has_gaps,
+            ..Default::default()
+        })
     }
 
     /// Removes the partitions that are no longer fetched from the session, and returns them.
@@ -281,12 +423,13 @@ impl Plan {
     }
 
     /// Advances the session after a response has been processed. A `session_id` of 0 means that there is no session.
-    pub(super) fn response_processed(&mut self, session_id: i32) {
+    pub(super) fn response_processed(&mut self, session_id: i32, accepts_pipelining: bool) {
         self.session_id = session_id;
         if session_id == 0 {
             self.begin_session();
-        } else {
+        } else if !self.is_pipelined {
             self.session_epoch = next_epoch(self.session_epoch);
+            self.is_pipelined = accepts_pipelining;
         }
         self.check_invariants();
     }
@@ -313,6 +456,10 @@ impl Plan {
             "only partitions of the session are forgotten"
         );
     }
+}
+
+fn limit(bytes: usize) -> i32 {
+    i32::try_from(bytes).unwrap_or(i32::MAX)
 }
 
 #[cfg(test)]
@@ -371,16 +518,14 @@ pub(super) mod tests {
             let settings = configured(&[(name, value)]).replication;
             let mut plan = Plan::default();
             plan.add(PartitionId::new(TOPIC, 0));
-            let position = Position {
-                leader_epoch: 0,
-                end_offset: 0,
-                last_epoch: 0,
-                start_offset: 0,
-            };
-            let (replica, size) = (ReplicaState::default(), FetchSize::new(&settings));
-            let request = plan.request(replica, &settings, &size, Duration::ZERO, |_| {
-                Some(position)
-            });
+            let size = FetchSize::new(&settings);
+            let request = plan.request(
+                ReplicaState::default(),
+                &settings,
+                &size,
+                Duration::ZERO,
+                describe,
+            );
             let sent = [
                 request.max_wait_ms,
                 request.min_bytes,
@@ -391,22 +536,80 @@ pub(super) mod tests {
         }
     }
 
-    fn next_request(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {
-        let position = |id: PartitionId| {
-            (id.index < 100).then_some(Position {
-                leader_epoch: 3,
-                end_offset: 5,
-                last_epoch: 2,
-                start_offset: 0,
-            })
-        };
-        let request = plan.request(
+    fn ending_at(end_offset: i64) -> Position {
+        Position {
+            leader_epoch: 3,
+            end_offset,
+            last_epoch: 2,
+            start_offset: 0,
+        }
+    }
+
+    fn describe(id: PartitionId, continued: Option<Position>) -> Option<Listed> {
+        (id.index < 100).then_some(Listed {
+            position: continued.unwrap_or_else(|| ending_at(5)),
+            is_throttled: false,
+        })
+    }
+
+    fn build(plan: &mut Plan) -> FetchRequest {
+        let size = FetchSize::new(&settings());
+        plan.request(
             ReplicaState::default(),
             &settings(),
-            &FetchSize::new(&settings()),
+            &size,
             Duration::ZERO,
-            position,
-        );
+            describe,
+        )
+    }
+
+    fn moved(plan: &mut Plan, id: PartitionId) {
+        plan.written(id, plan.last_request(), ending_at(6));
+    }
+
+    fn pipelined(id: PartitionId) -> Plan {
+        let mut plan = Plan::default();
+        plan.add(id);
+        build(&mut plan);
+        plan.response_processed(9, true);
+        plan
+    }
+
+    #[test]
+    fn a_pipelined_request_reports_the_highest_position_that_is_written() {
+        let id = PartitionId::new(TOPIC, 0);
+        let mut plan = pipelined(id);
+        assert_eq!([(); 2].map(|()| build(&mut plan).session_epoch), [1, 2]);
+        plan.written(id, 3, ending_at(30));
+        plan.written(id, 2, ending_at(20));
+        let partition = &build(&mut plan).topics[0].partitions[0];
+        assert_eq!((partition.fetch_offset, partition.is_reset), (30, false));
+        assert_eq!(plan.changes(), 0);
+    }
+
+    #[test]
+    fn after_a_reset_the_responses_in_flight_are_ignored() {
+        let id = PartitionId::new(TOPIC, 0);
+        let resets: [fn(&mut Plan, PartitionId); 3] = [
+            Plan::reset,
+            |plan, id| plan.pause(id, Duration::ZERO),
+            Plan::remove,
+        ];
+        for reset in resets {
+            let mut plan = pipelined(id);
+            build(&mut plan);
+            reset(&mut plan, id);
+            plan.add(id);
+            let partition = &build(&mut plan).topics[0].partitions[0];
+            assert_eq!((partition.fetch_offset, partition.is_reset), (5, true));
+            assert!(!plan.accepts(id, 2) && plan.accepts(id, 3));
+            plan.written(id, 2, ending_at(20));
+            assert_eq!(plan.changes(), 0);
+        }
+    }
+
+    fn next_request(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {
+        let request = build(plan);
         let topics = request.topics.iter().flat_map(|topic| &topic.partitions);
         let forgotten = request.forgotten_topics_data;
         let forgotten = forgotten.into_iter().flat_map(|topic| topic.partitions);
@@ -422,13 +625,13 @@ pub(super) mod tests {
         (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
         plan.add(PartitionId::new(TOPIC, 100)); // gone before the first request
         assert_eq!(next_request(&mut plan), (vec![0, 1, 2], vec![]));
-        plan.response_processed(9);
+        plan.response_processed(9, false);
         assert_eq!(next_request(&mut plan), (vec![], vec![]));
-        plan.response_processed(9);
-        plan.moved(PartitionId::new(TOPIC, 1));
+        plan.response_processed(9, false);
+        moved(&mut plan, PartitionId::new(TOPIC, 1));
         plan.remove(PartitionId::new(TOPIC, 2));
         assert_eq!(next_request(&mut plan), (vec![1], vec![2]));
-        plan.response_processed(0);
+        plan.response_processed(0, false);
         assert_eq!(
             next_request(&mut plan),
             (vec![0, 1], vec![]),
@@ -441,11 +644,11 @@ pub(super) mod tests {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
         next_request(&mut plan);
-        plan.response_processed(9);
+        plan.response_processed(9, false);
         let second = Duration::from_secs(1);
         plan.pause(PartitionId::new(TOPIC, 0), second);
         plan.pause(PartitionId::new(TOPIC, 1), 2 * second);
-        plan.moved(PartitionId::new(TOPIC, 0));
+        moved(&mut plan, PartitionId::new(TOPIC, 0));
         assert_eq!(next_request(&mut plan), (vec![], vec![0, 1]));
         assert_eq!(plan.next_due(), Some(second));
         plan.resume_due(second);
@@ -487,30 +690,29 @@ pub(super) mod tests {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
         assert_eq!(next_request(&mut plan).0, [0, 1, 2]);
-        plan.moved(PartitionId::new(TOPIC, 0));
-        plan.moved(PartitionId::new(TOPIC, 2));
-        plan.response_processed(0);
+        moved(&mut plan, PartitionId::new(TOPIC, 0));
+        moved(&mut plan, PartitionId::new(TOPIC, 2));
+        plan.response_processed(0, false);
         assert_eq!(next_request(&mut plan).0, [1, 0, 2]);
-        plan.moved(PartitionId::new(TOPIC, 1));
-        plan.response_processed(0);
+        moved(&mut plan, PartitionId::new(TOPIC, 1));
+        plan.response_processed(0, false);
         assert_eq!(next_request(&mut plan).0, [0, 2, 1]);
     }
 
     fn next_session(plan: &mut Plan) -> (i32, i32) {
-        let (replica, size) = (ReplicaState::default(), FetchSize::new(&settings()));
-        let request = plan.request(replica, &settings(), &size, Duration::ZERO, |_| None);
+        let request = build(plan);
         (request.session_id, request.session_epoch)
     }
 
     #[test]
     fn a_new_session_closes_the_previous_one() {
         let mut plan = Plan::default();
-        plan.response_processed(9);
+        plan.response_processed(9, false);
         plan.begin_session();
         assert_eq!(next_session(&mut plan), (9, 0));
-        plan.response_processed(13);
+        plan.response_processed(13, false);
         assert_eq!(next_session(&mut plan), (13, 1));
-        plan.response_processed(0);
+        plan.response_processed(0, false);
         assert_eq!(next_session(&mut plan), (0, 0));
     }
 
@@ -521,7 +723,7 @@ pub(super) mod tests {
             ..Plan::default()
         };
         for epoch in [i32::MAX, 1, 2] {
-            plan.response_processed(9);
+            plan.response_processed(9, false);
             assert_eq!(next_session(&mut plan), (9, epoch));
         }
     }

@@ -2,6 +2,9 @@
 //!
 //! Updates run in one job for each log directory. A job that takes long continues as a task of its own, and its partitions are
 //! left out of the requests until it ends. So a slow or hung disk, or the remote tier, holds up no other partition.
+//!
+//! With pipelining a job ends before its appends are durable. A task for each partition then waits for the write, and the
+//! partition is left out only if that takes long.
 
 use std::fmt::Display;
 use std::future::poll_fn;
@@ -16,7 +19,7 @@ use runtime::{clock, tasks};
 use smallvec::SmallVec;
 
 use crate::replication::fetcher::Fetcher;
-use crate::replication::update::{Change, Outcome, Outcomes, Update, apply_all};
+use crate::replication::update::{Change, Outcome, Outcomes, Update, WriteWait, apply_all};
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
@@ -45,29 +48,53 @@ struct Job {
 }
 
 impl Job {
-    fn new(shard: &Rc<Shard>, directory: Option<usize>, updates: Vec<Update>) -> Self {
+    fn new(
+        shard: &Rc<Shard>,
+        directory: Option<usize>,
+        updates: Vec<Update>,
+        wait: WriteWait,
+    ) -> Self {
         Self {
             ids: updates.iter().map(|update| update.id).collect(),
             directory,
-            work: Box::pin(apply_all(Rc::clone(shard), updates)),
+            work: Box::pin(apply_all(Rc::clone(shard), updates, wait)),
         }
     }
 }
 
 impl Fetcher {
-    /// Returns when each update has ended, or its partition is left out of the requests.
-    pub(super) async fn apply(self: &Rc<Self>, shard: &Rc<Shard>, mut updates: Vec<Update>) {
+    /// Returns when each update has ended, is only being written, or its partition is left out of the requests.
+    pub(super) async fn apply(
+        self: &Rc<Self>,
+        shard: &Rc<Shard>,
+        mut updates: Vec<Update>,
+        wait: WriteWait,
+    ) {
         let needs_tier = |update: &mut Update| matches!(update.change, Change::RestartFromTier(_));
         for update in updates.extract_if(.., needs_tier) {
-            self.detach(shard, Job::new(shard, None, vec![update]));
+            self.detach(shard, Job::new(shard, None, vec![update], wait));
         }
-        let directory_of = |update: &Update| shard.disks.of(update.partition.log());
+        // With pipelining a partition can join at any time, so the others do not wait while it is truncated or settles.
+        let job_of = |update: &Update| {
+            let is_detached = wait != WriteWait::Always && update.appended_request().is_none();
+            (shard.disks.of(update.partition.log()), is_detached)
+        };
         let mut jobs: SmallVec<[Job; 1]> = SmallVec::new();
-        while let Some(directory) = updates.iter().map(directory_of).min() {
-            let elsewhere = updates.extract_if(.., |update| directory_of(update) != directory);
-            let elsewhere = elsewhere.collect();
-            let here = std::mem::replace(&mut updates, elsewhere);
-            jobs.push(Job::new(shard, Some(directory), here));
+        while let Some(first) = updates.iter().map(job_of).min() {
+            let others = updates.extract_if(.., |update| job_of(update) != first);
+            let others = others.collect();
+            let (directory, is_detached) = first;
+            let job = Job::new(
+                shard,
+                Some(directory),
+                std::mem::replace(&mut updates, others),
+                wait,
+            );
+            if is_detached {
+                self.detach(shard, job);
+            } else {
+                jobs.push(job);
+            }
         }
         let all_ended = poll_fn(|context| {
             jobs.retain_mut(|job| {
@@ -93,6 +120,29 @@ impl Fetcher {
         let (Ok(()) | Err(Elapsed)) = tasks::timeout(limit, all_ended).await;
         for job in jobs {
             self.detach(shard, job);
+        }
+    }
+
+    async fn finish_writing(self: Rc<Self>, shard: Rc<Shard>, update: Box<Update>) {
+        let id = update.id;
+        let request = update.appended_request();
+        let directory = Some(shard.disks.of(update.partition.log()));
+        let own_shard = Rc::clone(&shard);
+        let mut work = Box::pin(async move { update.complete(&own_shard).await });
+        if let Ok(outcome) = tasks::timeout(WAIT_WITH_ONE_DIR, &mut work).await {
+            self.process_outcome(&shard, id, outcome);
+            self.changed.notify();
+        } else if request.is_some_and(|request| self.plan.borrow().accepts(id, request)) {
+            let job = Job {
+                ids: [id].into_iter().collect(),
+                directory,
+                work: Box::pin(async move { vec![(id, work.await)] }),
+            };
+            self.detach(&shard, job);
+            self.changed.notify();
+        } else {
+            // The partition was reset meanwhile, so its next request does not depend on this outcome.
+            drop(work.await);
         }
     }
 
@@ -128,25 +178,37 @@ impl Fetcher {
         self.changed.notify();
     }
 
-    fn process_outcome(&self, shard: &Shard, id: PartitionId, outcome: anyhow::Result<Outcome>) {
+    fn process_outcome(
+        self: &Rc<Self>,
+        shard: &Rc<Shard>,
+        id: PartitionId,
+        outcome: anyhow::Result<Outcome>,
+    ) {
         match outcome {
-            Ok(Outcome::Applied { has_moved, lag }) => {
+            Ok(Outcome::Writing(update)) => {
+                tasks::spawn(Rc::clone(self).finish_writing(Rc::clone(shard), update)).detach();
+            }
+            // An earlier response has completed after the partition was suspended or removed.
+            Ok(_) | Err(_) if !self.plan.borrow().takes_outcomes(id) => {}
+            Ok(Outcome::Applied) => shard.stalls.clear(Activity::Replication, id),
+            Ok(Outcome::Appended {
+                request,
+                position,
+                lag,
+            }) => {
                 shard.stalls.clear(Activity::Replication, id);
-                if has_moved {
-                    self.plan.borrow_mut().moved(id);
-                }
-                if let Some(lag) = lag {
-                    shard.replication.lost_records.forget(id);
-                    self.plan.borrow_mut().set_caught_up(id, lag <= 0);
-                    let lags = &mut shard.meters.borrow_mut().replica_lags;
-                    if lag > 0 {
-                        lags.insert(id, lag);
-                    } else {
-                        lags.remove(&id);
-                    }
+                shard.replication.lost_records.forget(id);
+                let mut plan = self.plan.borrow_mut();
+                plan.written(id, request, position);
+                plan.set_caught_up(id, lag <= 0);
+                let lags = &mut shard.meters.borrow_mut().replica_lags;
+                if lag > 0 {
+                    lags.insert(id, lag);
+                } else {
+                    lags.remove(&id);
                 }
             }
-            Ok(Outcome::Obsolete) => self.needs_full_fetch.set(true),
+            Ok(Outcome::Obsolete) => self.fetch_again(id),
             Err(error) => self.retry(shard, id, Retry::AfterBackoff, &format!("{error:#}")),
         }
     }

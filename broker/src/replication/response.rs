@@ -2,7 +2,7 @@
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_response::PartitionData;
-use protocol::records::BatchIter;
+use protocol::records::{BatchIter, starts_with_message};
 
 use super::plan::Position;
 
@@ -42,6 +42,21 @@ pub(super) fn classify(data: &PartitionData) -> FetchAction {
         ) => FetchAction::RetrySoon,
         Some(_) | None => FetchAction::BackOff,
     }
+}
+
+/// Whether the follower must send the leader other requests before it can apply the response.
+pub(super) fn needs_lookup(data: &PartitionData) -> bool {
+    matches!(
+        classify(data),
+        FetchAction::OutOfRange | FetchAction::Tiered
+    ) || data.records.as_deref().is_some_and(starts_with_message)
+}
+
+/// Whether records that are to continue an earlier response do not begin at the log end offset. Only a read from the fetch
+/// offset proves that the leader has no records in between.
+pub(super) fn skips_offsets(data: &PartitionData, end_offset: i64) -> bool {
+    let base_offset = data.records.as_deref().and_then(<[u8]>::first_chunk);
+    data.is_continued && base_offset != Some(&end_offset.to_be_bytes())
 }
 
 /// Where a follower truncates its log when the leader's `epoch` ended at `end_offset`. `own` is the follower's largest epoch

@@ -2,10 +2,12 @@
 //! rules.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use admin::broker_status::Traffic;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
+use futures_lite::future;
 use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 use protocol::records::{
@@ -14,18 +16,31 @@ use protocol::records::{
 use runtime::extent::PAGE_BYTES;
 use runtime::{clock, tasks};
 use storage::log::reading::batch_rules;
-use storage::log::{AppendError, Log, Origin, gap};
+use storage::log::{AppendError, Origin, gap};
 
 use crate::maintenance::high_watermarks;
 use crate::partition::{Partition, ReplicaState};
-use crate::replication::fetch_size::Grant;
 use crate::replication::plan::Position;
+use crate::replication::receive::Source;
 use crate::replication::response::deleted_before;
 use crate::shard::Shard;
 use crate::tiering::replica::{self, LeaderOffsets};
 
 /// After appending this many bytes a follower lets the shard's other tasks run, so the disk starts to write them.
 const APPEND_STEP_BYTES: usize = 1 << 20;
+/// On a fast disk or a busy core, one more request costs more than it saves, unless a write takes this long.
+const WRITE_WAIT_MAX: Duration = Duration::from_millis(5);
+
+/// Whether a fetcher waits until a response is durable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WriteWait {
+    /// The leader would send the records again.
+    Always,
+    /// Until the shard is idle if the disk has a latency, and for at most [`WRITE_WAIT_MAX`].
+    Briefly,
+    /// The leader probably has more records.
+    Never,
+}
 
 /// A successful fetch of one partition.
 pub(super) struct Fetched {
@@ -36,8 +51,7 @@ pub(super) struct Fetched {
     pub(super) first_epoch: i32,
     /// The records were dropped for lack of space. The offsets still apply, because the log start offset frees it.
     pub(super) lacks_space: bool,
-    /// The memory of the response that `records` is a part of.
-    pub(super) _grant: Option<Rc<Grant>>,
+    pub(super) source: Source,
 }
 
 pub(super) enum Change {
@@ -52,14 +66,19 @@ pub(super) enum Change {
     Settle,
 }
 
-/// The result of an update. The whole replica is durable at that point.
+/// The result of an update.
 pub(super) enum Outcome {
-    Applied {
-        /// The leader has to be sent the replica's new position.
-        has_moved: bool,
-        /// Offsets between the log end and the leader's high watermark, if the response had one.
-        lag: Option<i64>,
+    /// The response to `request` is durable.
+    Appended {
+        request: u64,
+        position: Position,
+        /// Offsets between that position and the leader's high watermark.
+        lag: i64,
     },
+    /// The records are appended, and [`Update::complete`] waits for their write.
+    Writing(Box<Update>),
+    /// Another change is durable.
+    Applied,
     /// Another leader epoch began first, so the response was dropped.
     Obsolete,
 }
@@ -71,6 +90,8 @@ pub(super) struct Update {
     pub(super) partition: Rc<Partition>,
     /// The replica's position when the response arrived.
     pub(super) before: Position,
+    /// The position after the append.
+    after: Position,
     pub(super) change: Change,
 }
 
@@ -85,35 +106,120 @@ pub(super) fn position(partition: &Partition) -> Position {
 }
 
 /// Whether the log end offset may be reported to a leader, which counts everything before it as replicated.
-pub(super) fn is_settled(log: &Log) -> bool {
-    let is_writing = log.durable().get() < log.end_offset() || log.has_unsynced_epochs();
+pub(super) fn is_settled(partition: &Partition) -> bool {
+    let log = partition.log();
+    let is_writing = written_offset(partition) < log.end_offset() || log.has_unsynced_epochs();
     !is_writing && !log.is_truncating()
 }
 
+/// The end of the records that the leader may count as replicated. A relaxed log's memory counts only within the ISR.
+fn written_offset(partition: &Partition) -> i64 {
+    if partition.state() == ReplicaState::Follower {
+        partition.log().durable().get()
+    } else {
+        partition.log().synced_offset()
+    }
+}
+
 /// Applies updates of replicas in one log directory. All appends come first, so that they share one commit.
-pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcomes {
+pub(super) async fn apply_all(
+    shard: Rc<Shard>,
+    mut updates: Vec<Update>,
+    wait: WriteWait,
+) -> Outcomes {
     let mut appended = Vec::with_capacity(updates.len());
     let mut step_bytes = 0;
-    for update in &updates {
+    for update in &mut updates {
         // Even a small append may touch a new page of memory.
         step_bytes += PAGE_BYTES;
         appended.push(update.append(&shard, &mut step_bytes).await);
+        update.after = position(&update.partition);
         if !update.is_in_isr() {
             update.partition.log().commit_deferred();
         }
     }
+    if wait == WriteWait::Briefly {
+        wait_briefly(&updates).await;
+    }
     let mut outcomes = Vec::with_capacity(updates.len());
-    for (update, appended) in updates.iter().zip(appended) {
+    for (update, appended) in updates.into_iter().zip(appended) {
+        let id = update.id;
         let outcome = match appended {
+            Ok(()) if wait != WriteWait::Always && update.is_writing() => {
+                Ok(Outcome::Writing(Box::new(update)))
+            }
             Ok(()) => update.complete(&shard).await,
             Err(error) => Err(error),
         };
-        outcomes.push((update.id, outcome));
+        outcomes.push((id, outcome));
     }
     outcomes
 }
 
+/// Waits for the writes of the appended records as [`WriteWait::Briefly`] describes.
+async fn wait_briefly(updates: &[Update]) {
+    let mut with_records = updates
+        .iter()
+        .filter(|update| update.after != update.before)
+        .peekable();
+    let Some(first) = with_records.peek() else {
+        return;
+    };
+    let has_latency = first.partition.log().store().scheduler().has_latency();
+    let written = async {
+        for update in with_records {
+            // A failure is found again when the update completes.
+            let (Ok(()) | Err(_)) = update.until_durable().await;
+        }
+    };
+    let idle = async {
+        if has_latency {
+            tasks::idle().await;
+        } else {
+            future::pending::<()>().await;
+        }
+    };
+    let (Ok(()) | Err(tasks::Elapsed)) =
+        tasks::timeout(WRITE_WAIT_MAX, future::or(written, idle)).await;
+}
+
 impl Update {
+    pub(super) fn new(
+        id: PartitionId,
+        partition: Rc<Partition>,
+        before: Position,
+        change: Change,
+    ) -> Self {
+        Self {
+            id,
+            partition,
+            before,
+            after: before,
+            change,
+        }
+    }
+
+    /// The number of the request, if the change is an append.
+    pub(super) fn appended_request(&self) -> Option<u64> {
+        let Change::Append(fetched) = &self.change else {
+            return None;
+        };
+        Some(fetched.source.request)
+    }
+
+    /// Whether appended records are not yet as durable as the leader must be told.
+    fn is_writing(&self) -> bool {
+        self.appended_request().is_some() && written_offset(&self.partition) < self.after.end_offset
+    }
+
+    /// Later responses may have appended more, and a truncation may have removed records.
+    async fn until_durable(&self) -> Result<(), AppendError> {
+        let log = self.partition.log();
+        let end_offset = self.after.end_offset.min(log.end_offset());
+        let durable = log.durable().wait_for(end_offset).await;
+        durable.map(drop).map_err(|_| AppendError::StorageFailed)
+    }
+
     /// Checked after every wait: the records of a former leader must not enter the log.
     fn is_current(&self) -> bool {
         self.partition.leader_epoch() == self.before.leader_epoch && !self.partition.is_led_here()
@@ -248,14 +354,14 @@ impl Update {
         appended.context("cannot append the leader's records")
     }
 
-    async fn complete(&self, shard: &Rc<Shard>) -> anyhow::Result<Outcome> {
+    pub(super) async fn complete(&self, shard: &Rc<Shard>) -> anyhow::Result<Outcome> {
         let log = self.partition.log();
         log.until_truncated().await;
-        let durable = log.durable().wait_for(log.end_offset()).await;
-        durable.map_err(|_| AppendError::StorageFailed)?;
+        self.until_durable().await?;
         // Outside the ISR, the replica that this one replaces may be deleted next.
         if !self.is_in_isr() || log.has_unsynced_epochs() {
-            ensure!(log.sync().await, AppendError::StorageFailed);
+            let is_synced = log.synced_offset() >= self.after.end_offset && !log.has_failed();
+            ensure!(is_synced || log.sync().await, AppendError::StorageFailed);
         } else if log.config().is_relaxed {
             log.store().wait_for_backlog().await;
         }
@@ -266,7 +372,6 @@ impl Update {
         if !self.is_current() {
             return Ok(Outcome::Obsolete);
         }
-        let mut lag = None;
         match &self.change {
             Change::Append(fetched) => {
                 self.follow_offsets(fetched).await?;
@@ -275,11 +380,18 @@ impl Update {
                     "the disk is below millrace.disk.reserve.bytes; reduce retention, move partitions or enlarge the disk"
                 );
                 ensure!(
-                    fetched.records.is_empty() || log.end_offset() != self.before.end_offset,
+                    fetched.records.is_empty() || self.after.end_offset != self.before.end_offset,
                     "the leader's records have no valid batch at offset {}",
                     self.before.end_offset
                 );
-                lag = Some(fetched.high_watermark.saturating_sub(log.end_offset()));
+                return Ok(Outcome::Appended {
+                    request: fetched.source.request,
+                    position: Position {
+                        start_offset: log.earliest_offset(),
+                        ..self.after
+                    },
+                    lag: fetched.high_watermark.saturating_sub(self.after.end_offset),
+                });
             }
             Change::Truncate(offset) => Box::pin(self.truncate(*offset)).await?,
             Change::Restart(start_offset) => {
@@ -298,12 +410,11 @@ impl Update {
             }
             Change::Settle => {}
         }
-        let has_moved = position(&self.partition) != self.before;
         let is_truncated = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
         if is_truncated && log.end_offset() <= log.earliest_offset() {
             high_watermarks::mark_emptied(shard, self.id);
         }
-        Ok(Outcome::Applied { has_moved, lag })
+        Ok(Outcome::Applied)
     }
 
     /// The lowest offset at which the change, or a crash during it, can leave the log, if that may remove committed records.

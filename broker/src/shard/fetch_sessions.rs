@@ -47,7 +47,10 @@ pub(crate) fn next_epoch(session_epoch: i32) -> i32 {
 /// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartitionFetch {
+    /// Where the next read begins.
     pub(crate) fetch_offset: i64,
+    /// The fetch offset of the request. It is lower while a pipelining follower writes earlier responses.
+    pub(crate) reported_offset: i64,
     /// `-1`: not checked.
     pub(crate) current_leader_epoch: i32,
     /// `-1`: not known.
@@ -55,9 +58,18 @@ pub(crate) struct PartitionFetch {
     /// The follower's log start offset; `-1` for a consumer.
     pub(crate) log_start_offset: i64,
     pub(crate) bytes_max: i32,
+    /// A pipelining follower ignores the earlier responses.
+    pub(crate) is_reset: bool,
+    /// It wants no further records until it has reported the last ones.
+    pub(crate) waits_for_write: bool,
 }
 
 impl PartitionFetch {
+    /// Whether the next read begins after records that the follower has not reported.
+    pub(crate) fn is_continued(&self) -> bool {
+        self.fetch_offset != self.reported_offset
+    }
+
     /// `bytes_max`, or zero if that is negative.
     pub(crate) fn bytes_limit(&self) -> usize {
         usize::try_from(self.bytes_max).unwrap_or(0)

@@ -18,6 +18,10 @@ pub const DEBUGGING_REPLICA_ID: i32 = -2;
 /// The id of Kafka's future replicas. It reads any replica up to its log end offset, and counts for no ISR.
 pub const LOG_END_REPLICA_ID: i32 = -3;
 
+/// The tags of Millrace's own fields, for pipelined replication. Kafka counts its tags from 0, and ignores unknown ones.
+const OWN_TAG: u32 = 10_000;
+const SECOND_OWN_TAG: u32 = 10_001;
+
 const FLEXIBLE_SINCE: i16 = 12;
 const TOPIC_ID_SINCE: i16 = 13;
 const VERSIONS: std::ops::RangeInclusive<i16> = 4..=18;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE, VERSIONS};
+use super::{FLEXIBLE_SINCE, OWN_TAG, SECOND_OWN_TAG, TOPIC_ID_SINCE, VERSIONS};
 use crate::addressing::{Entries, TopicRef, TopicSpan, TopicsForm, read_topics};
 use crate::codec::{DecodeError, Reader};
 use crate::types::Uuid;
@@ -31,6 +31,8 @@ pub struct FetchRequest {
     pub forgotten_topics: Entries<TopicSpan>,
     pub forgotten_partitions: Entries<i32>,
     pub rack_id: String,
+    /// How much a follower that pipelines its fetches may be sent beyond its fetch offsets; 0 from other clients.
+    pub unwritten_bytes_max: i32,
 }
 
 /// One partition of a Fetch request.
@@ -50,6 +52,10 @@ pub struct FetchPartition {
     pub replica_directory_id: Uuid,
     /// A follower's high watermark; `i64::MAX` if the request has none.
     pub high_watermark: i64,
+    /// A pipelining follower ignores the earlier responses for the partition.
+    pub is_reset: bool,
+    /// It wants no further records until it has reported the last ones.
+    pub waits_for_write: bool,
 }
 
 impl FetchRequest {
@@ -131,6 +137,7 @@ impl FetchRequest {
             forgotten_topics: Entries::new(),
             forgotten_partitions: Entries::new(),
             rack_id: String::new(),
+            unwritten_bytes_max: 0,
         })
     }
 
@@ -143,6 +150,7 @@ impl FetchRequest {
                     self.replica_epoch = reader.i64()?;
                     reader.skip_tagged_fields()?;
                 }
+                OWN_TAG => self.unwritten_bytes_max = reader.i32()?,
                 _ => return Ok(false),
             }
             Ok(true)
@@ -172,12 +180,16 @@ impl FetchPartition {
             partition_max_bytes: reader.i32()?,
             replica_directory_id: Uuid::ZERO,
             high_watermark: i64::MAX,
+            is_reset: false,
+            waits_for_write: false,
         };
         if version >= FLEXIBLE_SINCE {
             reader.tagged_fields(|reader, tag| {
                 match tag {
                     0 if version >= 17 => partition.replica_directory_id = reader.uuid()?,
                     1 if version >= 18 => partition.high_watermark = reader.i64()?,
+                    OWN_TAG => partition.is_reset = reader.bool()?,
+                    SECOND_OWN_TAG => partition.waits_for_write = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)

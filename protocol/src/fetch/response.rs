@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE, VERSIONS};
+use super::{FLEXIBLE_SINCE, OWN_TAG, TOPIC_ID_SINCE, VERSIONS};
 use crate::addressing::{LeaderHint, NodeEndpoint, TopicRef, TopicSpan, write_node_endpoints};
 use crate::api_key::ApiKey;
 use crate::codec::Writer;
@@ -21,6 +21,8 @@ pub struct FetchResponse {
     pub error_code: ErrorCode,
     pub session_id: i32,
     pub node_endpoints: Vec<NodeEndpoint>,
+    /// The follower may send further fetches of this session before their responses.
+    pub accepts_pipelining: bool,
     topics: Vec<TopicSpan>,
     partitions: Vec<FetchOutcome>,
 }
@@ -44,6 +46,8 @@ pub struct FetchOutcome {
     pub preferred_read_replica: i32,
     /// How many bytes of records the caller will put here.
     pub records_bytes: usize,
+    /// The records follow those of the previous response, instead of beginning at the fetch offset.
+    pub is_continued: bool,
 }
 
 /// Where an epoch ends in the leader's log; the end is exclusive.
@@ -93,6 +97,7 @@ impl FetchResponse {
             error_code,
             session_id,
             node_endpoints: Vec::new(),
+            accepts_pipelining: false,
             topics: Vec::new(),
             partitions: Vec::new(),
         }
@@ -197,10 +202,15 @@ impl FetchResponse {
                 writer.empty_tagged_fields();
             }
         });
-        if version >= 16 {
-            write_node_endpoints(writer, &self.node_endpoints);
-        } else if flexible {
-            writer.empty_tagged_fields();
+        if flexible {
+            let mut tags = writer.tagged_fields();
+            if version >= 16 {
+                write_node_endpoints(&mut tags, &self.node_endpoints);
+            }
+            if self.accepts_pipelining {
+                tags.field(OWN_TAG, |writer| writer.bool(true));
+            }
+            tags.finish();
         }
     }
 }
@@ -222,6 +232,7 @@ impl FetchOutcome {
             aborted_transactions: None,
             preferred_read_replica: -1,
             records_bytes: 0,
+            is_continued: false,
         }
     }
 
@@ -268,6 +279,9 @@ impl FetchOutcome {
                 writer.i32(snapshot.epoch);
                 writer.empty_tagged_fields();
             });
+        }
+        if self.is_continued {
+            tags.field(OWN_TAG, |writer| writer.bool(true));
         }
         tags.finish();
     }

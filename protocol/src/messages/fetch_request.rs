@@ -18,6 +18,7 @@ pub struct FetchRequest {
     pub topics: Vec<FetchTopic>,
     pub forgotten_topics_data: Vec<ForgottenTopic>,
     pub rack_id: String,
+    pub unwritten_bytes_max: i32,
 }
 
 impl Default for FetchRequest {
@@ -35,6 +36,7 @@ impl Default for FetchRequest {
             topics: Vec::new(),
             forgotten_topics_data: Vec::new(),
             rack_id: String::new(),
+            unwritten_bytes_max: 0,
         }
     }
 }
@@ -75,6 +77,7 @@ impl Message for FetchRequest {
                     1 if version >= 15 => {
                         message.replica_state = ReplicaState::decode(reader, version)?
                     }
+                    10000 => message.unwritten_bytes_max = reader.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -117,6 +120,9 @@ impl Message for FetchRequest {
             }
             if version >= 15 && self.replica_state != ReplicaState::default() {
                 tags.field(1, |writer| self.replica_state.encode(writer, version));
+            }
+            if self.unwritten_bytes_max != 0 {
+                tags.field(10000, |writer| writer.i32(self.unwritten_bytes_max));
             }
             tags.finish();
         }
@@ -207,6 +213,8 @@ pub struct FetchPartition {
     pub partition_max_bytes: i32,
     pub replica_directory_id: Uuid,
     pub high_watermark: i64,
+    pub is_reset: bool,
+    pub waits_for_write: bool,
 }
 
 impl Default for FetchPartition {
@@ -220,6 +228,8 @@ impl Default for FetchPartition {
             partition_max_bytes: 0,
             replica_directory_id: Uuid::ZERO,
             high_watermark: i64::MAX,
+            is_reset: false,
+            waits_for_write: false,
         }
     }
 }
@@ -245,6 +255,8 @@ impl FetchPartition {
                 match tag {
                     0 if version >= 17 => message.replica_directory_id = reader.uuid()?,
                     1 if version >= 18 => message.high_watermark = reader.i64()?,
+                    10000 => message.is_reset = reader.bool()?,
+                    10001 => message.waits_for_write = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -274,6 +286,12 @@ impl FetchPartition {
             }
             if version >= 18 && self.high_watermark != i64::MAX {
                 tags.field(1, |writer| writer.i64(self.high_watermark));
+            }
+            if self.is_reset {
+                tags.field(10000, |writer| writer.bool(self.is_reset));
+            }
+            if self.waits_for_write {
+                tags.field(10001, |writer| writer.bool(self.waits_for_write));
             }
             tags.finish();
         }

@@ -13,6 +13,7 @@ pub struct FetchResponse {
     pub session_id: i32,
     pub responses: Vec<FetchableTopicResponse>,
     pub node_endpoints: Vec<NodeEndpoint>,
+    pub accepts_pipelining: bool,
 }
 
 impl Message for FetchResponse {
@@ -39,6 +40,7 @@ impl Message for FetchResponse {
                         message.node_endpoints = reader
                             .array(true, 11, |reader| NodeEndpoint::decode(reader, version))?
                     }
+                    10000 => message.accepts_pipelining = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -66,6 +68,9 @@ impl Message for FetchResponse {
                         value.encode(writer, version)
                     })
                 });
+            }
+            if self.accepts_pipelining {
+                tags.field(10000, |writer| writer.bool(self.accepts_pipelining));
             }
             tags.finish();
         }
@@ -132,6 +137,7 @@ pub struct PartitionData {
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     pub preferred_read_replica: i32,
     pub records: Option<Bytes>,
+    pub is_continued: bool,
 }
 
 impl Default for PartitionData {
@@ -148,6 +154,7 @@ impl Default for PartitionData {
             aborted_transactions: Some(Vec::new()),
             preferred_read_replica: -1,
             records: Some(Bytes::new()),
+            is_continued: false,
         }
     }
 }
@@ -176,6 +183,7 @@ impl PartitionData {
                     0 => message.diverging_epoch = EpochEndOffset::decode(reader, version)?,
                     1 => message.current_leader = LeaderIdAndEpoch::decode(reader, version)?,
                     2 => message.snapshot_id = SnapshotId::decode(reader, version)?,
+                    10000 => message.is_continued = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -212,6 +220,9 @@ impl PartitionData {
             }
             if self.snapshot_id != SnapshotId::default() {
                 tags.field(2, |writer| self.snapshot_id.encode(writer, version));
+            }
+            if self.is_continued {
+                tags.field(10000, |writer| writer.bool(self.is_continued));
             }
             tags.finish();
         }

@@ -367,6 +367,8 @@ fn random_fetch(dice: &mut Dice) -> fetch_request::FetchRequest {
                 partition_max_bytes: dice.i32(),
                 replica_directory_id: dice.some(Dice::uuid).unwrap_or_default(),
                 high_watermark: dice.some(Dice::i64).unwrap_or(i64::MAX),
+                is_reset: dice.coin(),
+                waits_for_write: dice.coin(),
             }),
         }),
         forgotten_topics_data: dice.list(3, |dice| fetch_request::ForgottenTopic {
@@ -375,6 +377,7 @@ fn random_fetch(dice: &mut Dice) -> fetch_request::FetchRequest {
             partitions: dice.list(5, Dice::i32),
         }),
         rack_id: dice.text(10),
+        unwritten_bytes_max: dice.some(Dice::i32).unwrap_or(0),
     }
 }
 
@@ -419,6 +422,8 @@ fn unflattened(request: &FetchRequest, version: i16) -> fetch_request::FetchRequ
                             partition_max_bytes: partition.partition_max_bytes,
                             replica_directory_id: partition.replica_directory_id,
                             high_watermark: partition.high_watermark,
+                            is_reset: partition.is_reset,
+                            waits_for_write: partition.waits_for_write,
                         })
                         .collect(),
                 }
@@ -435,6 +440,7 @@ fn unflattened(request: &FetchRequest, version: i16) -> fetch_request::FetchRequ
             })
             .collect(),
         rack_id: request.rack_id.clone(),
+        unwritten_bytes_max: request.unwritten_bytes_max,
     }
 }
 
@@ -489,6 +495,7 @@ fn random_fetch_outcome(dice: &mut Dice, records: &Bytes) -> FetchOutcome {
         }),
         preferred_read_replica: dice.i32(),
         records_bytes: records.len(),
+        is_continued: dice.coin(),
     }
 }
 
@@ -501,6 +508,7 @@ fn expected_partition(outcome: &FetchOutcome, records: &Bytes) -> fetch_response
         log_start_offset: outcome.log_start_offset,
         preferred_read_replica: outcome.preferred_read_replica,
         records: Some(records.clone()),
+        is_continued: outcome.is_continued,
         ..Default::default()
     };
     if let Some(diverging) = outcome.diverging_epoch {

@@ -21,6 +21,9 @@ use crate::shard::Shard;
 use crate::shard::owners::on_owners;
 use crate::tiering::fetches::{self, READ_BYTES_MAX};
 
+/// A follower that may have consumers learns of a new high watermark after this time, unless records bring it sooner.
+const HIGH_WATERMARK_DELAY: Duration = Duration::from_millis(2);
+
 /// The limits of a fetch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
@@ -29,12 +32,21 @@ pub(super) struct Limits {
     pub(super) deadline: Duration,
 }
 
+/// What is special about the fetch of a follower that sends the next one without waiting for the response.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Pipelining {
+    /// The fetch ends when its connection has received a later request.
+    pub(super) request_number: u64,
+    pub(super) unwritten_bytes_max: usize,
+}
+
 /// A fetch in progress. It holds the lock of its session.
 pub(super) struct DelayedFetch<'a> {
     pub(super) connection: &'a Connection,
     pub(super) session: &'a Session,
     pub(super) params: FetchParams,
     pub(super) limits: Limits,
+    pub(super) pipelining: Option<Pipelining>,
     pub(super) found: Found,
 }
 
@@ -72,6 +84,10 @@ impl DelayedFetch<'_> {
                     return;
                 }
             }
+            if self.has_high_watermark_for_consumers() {
+                let soon = clock::latest() + HIGH_WATERMARK_DELAY;
+                self.limits.deadline = self.limits.deadline.min(soon);
+            }
             self.wait_for_changes().await;
             slots.clear();
             self.apply_changes(&mut slots);
@@ -83,6 +99,20 @@ impl DelayedFetch<'_> {
         self.connection.has_ended()
             || self.connection.shard.stop.is_requested()
             || self.session.is_contended()
+            || (self.pipelining)
+                .is_some_and(|fetch| self.connection.has_request_after(fetch.request_number))
+    }
+
+    /// Whether a follower lacks a high watermark for which its consumers may be waiting.
+    fn has_high_watermark_for_consumers(&self) -> bool {
+        let is_new = |result: &ReadResult| {
+            let partitions = self.session.partitions.borrow();
+            result.bounds.high_watermark > partitions.get(result.read.slot).sent.high_watermark
+        };
+        let settings = &self.connection.shard.settings.replication;
+        settings.has_rack_aware_selector
+            && self.params.follower.is_some()
+            && self.found.iter().any(is_new)
     }
 
     /// Whether to respond now. An error, a diverging epoch and the records of an older segment are returned immediately,
@@ -350,6 +380,10 @@ impl DelayedFetch<'_> {
                 by_owner.insert(at, (target.owner, Vec::with_capacity(capacity)));
                 self.session.add_owner(target.owner);
             }
+            let must_write_first = self.pipelining.is_some_and(|fetch| {
+                !partitions.takes_records(slot, fetch.unwritten_bytes_max, self.limits.bytes_max)
+            });
+            let grant = grant.or_else(|| must_write_first.then_some(Limit::NOTHING));
             by_owner[at].1.push(PartitionRead {
                 id,
                 partition: target.id,

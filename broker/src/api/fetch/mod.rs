@@ -4,7 +4,7 @@
 //! changed. Only those are `read`, in one hop to each of their owners. Every read leaves one of the owner's `watches`,
 //! which lasts beyond the fetch. A fetch that has less than `min_bytes` is `delayed` until owners `push` changes to the
 //! session's `inbox`, or `max_wait_ms` passes. The `remote` tier and the disk are read last, within the `budget` of the
-//! `response`.
+//! `response`. A follower that pipelines its fetches also gets records beyond those that are still `unwritten`.
 
 mod budget;
 pub(crate) mod changed_topics;
@@ -18,6 +18,7 @@ mod records;
 mod remote;
 mod response;
 pub(crate) mod session;
+mod unwritten;
 pub(crate) mod watches;
 
 use std::pin::pin;
@@ -34,7 +35,7 @@ use protocol::fetch::{DEBUGGING_REPLICA_ID, FetchRequest, LOG_END_REPLICA_ID};
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
-use self::delayed::{DelayedFetch, Limits};
+use self::delayed::{DelayedFetch, Limits, Pipelining};
 use self::found::Found;
 use self::partitions::PartitionKey;
 use self::read::FetchParams;
@@ -44,6 +45,7 @@ use crate::metrics::timing::RequestInfo;
 use crate::net::broker_memory::Decoded;
 use crate::net::memory_limits::FETCH_ENTRY_BYTES;
 use crate::partition::{Access, Isolation};
+use crate::replication::FETCHES_IN_FLIGHT_MAX;
 use crate::replication::leader::Follower;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest, is_incremental};
@@ -80,6 +82,7 @@ struct Fetch {
     is_follower: bool,
     /// `None` while the client is over its quota.
     limits: Option<Limits>,
+    pipelining: Option<Pipelining>,
     /// The response if any partition can be read.
     failure: Option<(ErrorCode, Box<FetchRequest>)>,
 }
@@ -114,6 +117,7 @@ pub(crate) fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
         let empty = response::empty(&call, ErrorCode::None, 0);
         return Ok(HandlerResult::Ready(empty));
     }
+    let pipelining = is_follower.then(|| pipelining(&call, &request)).flatten();
     let listed = listed_partitions(&request);
     let (session_id, session) = match find_session(&call, &request, is_follower, &listed) {
         Ok(found) => found,
@@ -129,6 +133,7 @@ pub(crate) fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
         params,
         is_follower,
         limits: allowance.map(|allowance| limits(&shard, &request, allowance)),
+        pipelining: pipelining.filter(|_| session_id != 0),
         failure: isolation_error.map(|error| (error, Box::new(request))),
     };
     Ok(fetch.start(call))
@@ -241,6 +246,7 @@ impl Fetch {
             session,
             params: self.params,
             limits,
+            pipelining: self.pipelining,
             found: Found::default(),
         };
         fetch.collect(due).await;
@@ -278,6 +284,17 @@ fn find_session(
         });
     }
     sessions.begin(request, clock::latest(), create)
+}
+
+/// Returns `None` unless the follower wants to pipeline its fetches, and the connection may have that many in flight.
+fn pipelining(call: &Call, request: &FetchRequest) -> Option<Pipelining> {
+    let connection = &call.connection;
+    let requests_max = connection.shard.settings.limits.connection_requests_max as usize;
+    let unwritten_bytes_max = usize::try_from(request.unwritten_bytes_max).ok()?;
+    (unwritten_bytes_max > 0 && requests_max >= FETCHES_IN_FLIGHT_MAX).then(|| Pipelining {
+        request_number: connection.number_follower_requests(),
+        unwritten_bytes_max,
+    })
 }
 
 /// `allowance` is the most that the client's quota permits.
@@ -346,10 +363,13 @@ fn listed_partitions(request: &FetchRequest) -> Vec<(PartitionKey, PartitionFetc
         };
         let partition_fetch = PartitionFetch {
             fetch_offset: partition.fetch_offset,
+            reported_offset: partition.fetch_offset,
             current_leader_epoch: partition.current_leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch,
             log_start_offset: partition.log_start_offset,
             bytes_max: partition.partition_max_bytes,
+            is_reset: partition.is_reset,
+            waits_for_write: partition.waits_for_write,
         };
         (key, partition_fetch)
     });

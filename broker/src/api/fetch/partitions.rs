@@ -11,6 +11,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use slab::Slab;
 
+use super::unwritten::Unwritten;
 use crate::partition::Bounds;
 use crate::shard::fetch_sessions::PartitionFetch;
 
@@ -86,6 +87,7 @@ pub(super) struct Entry {
     pub(super) position: u64,
     /// The offsets that the client knows.
     pub(super) sent: Bounds,
+    unwritten: Unwritten,
     /// The number of the last read, unless the partition has changed since.
     read: Option<u64>,
     idle_offset: Option<i64>,
@@ -107,6 +109,8 @@ pub(super) struct SessionPartitions {
     /// The source of positions and of the numbers of reads.
     sequence: u64,
     held_bytes: usize,
+    /// The sum over the partitions.
+    unwritten_bytes: usize,
 }
 
 impl SessionPartitions {
@@ -157,6 +161,15 @@ impl SessionPartitions {
             "no key outlasts its partition"
         );
         assert_eq!(self.held_bytes, held_bytes, "every partition is charged");
+        let unwritten = self
+            .entries
+            .iter()
+            .map(|(_, entry)| entry.unwritten.bytes());
+        assert_eq!(
+            self.unwritten_bytes,
+            unwritten.sum::<usize>(),
+            "all unwritten records are counted"
+        );
         assert!(
             self.maybe_due.len() == listed
                 && self.maybe_due.iter().all(|slot| self.get(*slot).is_listed),
@@ -202,17 +215,26 @@ impl SessionPartitions {
         slots
     }
 
-    fn add_or_update(&mut self, key: PartitionKey, params: PartitionFetch) -> usize {
+    fn add_or_update(&mut self, key: PartitionKey, mut params: PartitionFetch) -> usize {
         let Some(&slot) = self.slots.get(&key) else {
             return self.add(key, params);
         };
+        if params.is_reset {
+            self.entries[slot].sent = NO_BOUNDS;
+            self.invalidate(slot);
+        }
+        if !self.entries[slot].unwritten.is_empty() {
+            params.fetch_offset = self.note_written(slot, params);
+        }
         let before = std::mem::replace(&mut self.entries[slot].params, params);
         let moved = PartitionFetch {
             fetch_offset: params.fetch_offset,
+            reported_offset: params.fetch_offset,
             ..before
         };
         // With an epoch, the owner must check the new offset for divergence.
-        let has_only_moved = params == moved && params.last_fetched_epoch < 0;
+        let has_only_moved =
+            params == moved && params.last_fetched_epoch < 0 && !before.is_continued();
         if params != before {
             if has_only_moved {
                 self.list(slot);
@@ -223,6 +245,46 @@ impl SessionPartitions {
         slot
     }
 
+    /// Applies the position of a pipelining follower, and returns where the next read begins.
+    fn note_written(&mut self, slot: usize, params: PartitionFetch) -> i64 {
+        let entry = &mut self.entries[slot];
+        let is_same_epoch = params.current_leader_epoch == entry.params.current_leader_epoch;
+        self.unwritten_bytes -= entry.unwritten.bytes();
+        if params.is_reset || !is_same_epoch {
+            entry.unwritten = Unwritten::default();
+        }
+        entry.unwritten.remove_before(params.reported_offset);
+        self.unwritten_bytes += entry.unwritten.bytes();
+        if entry.unwritten.is_empty() {
+            params.reported_offset
+        } else {
+            entry.params.fetch_offset
+        }
+    }
+
+    /// Records that a pipelining follower has been sent records up to `end_offset`. The next read begins there.
+    pub(super) fn continue_after(&mut self, slot: usize, end_offset: i64, bytes: usize) {
+        let entry = &mut self.entries[slot];
+        entry.unwritten.add(entry.params.fetch_offset, bytes);
+        entry.params.fetch_offset = end_offset;
+        self.unwritten_bytes += bytes;
+    }
+
+    /// Whether a pipelining follower may be sent further records of a partition.
+    pub(super) fn takes_records(
+        &self,
+        slot: usize,
+        unwritten_bytes_max: usize,
+        response_bytes_max: usize,
+    ) -> bool {
+        let Entry {
+            unwritten, params, ..
+        } = &self.entries[slot];
+        let excess_bytes = self.unwritten_bytes.saturating_sub(unwritten_bytes_max);
+        (unwritten.is_empty() || !params.waits_for_write)
+            && unwritten.takes_more(excess_bytes, response_bytes_max)
+    }
+
     fn add(&mut self, key: PartitionKey, params: PartitionFetch) -> usize {
         self.held_bytes += key.held_bytes();
         let slot = self.entries.insert(Entry {
@@ -231,6 +293,7 @@ impl SessionPartitions {
             target: Err(ErrorCode::UnknownTopicOrPartition),
             position: 0,
             sent: NO_BOUNDS,
+            unwritten: Unwritten::default(),
             read: None,
             idle_offset: None,
             is_listed: false,
@@ -252,6 +315,7 @@ impl SessionPartitions {
             };
             self.slots.remove(&entry.key);
             self.held_bytes -= entry.key.held_bytes();
+            self.unwritten_bytes -= entry.unwritten.bytes();
             if let Ok(target) = entry.target {
                 self.unwatched.push((target.owner, slot));
             }
@@ -427,12 +491,37 @@ mod tests {
     fn at(partition: i32, fetch_offset: i64) -> (PartitionKey, PartitionFetch) {
         let params = PartitionFetch {
             fetch_offset,
+            reported_offset: fetch_offset,
+            is_reset: false,
+            waits_for_write: false,
             current_leader_epoch: -1,
             last_fetched_epoch: -1,
             log_start_offset: -1,
             bytes_max: 100,
         };
         (key(partition), params)
+    }
+
+    #[test]
+    fn a_pipelining_follower_is_read_after_what_it_was_sent_until_it_has_written_that() {
+        let mut partitions = SessionPartitions::default();
+        let slot = partitions.replace(vec![at(0, 10)])[0];
+        let mut report = |sent: &[i64], offset, is_reset| {
+            for end_offset in sent {
+                partitions.continue_after(slot, *end_offset, 100);
+            }
+            let (key, params) = at(0, offset);
+            partitions.update(vec![(key, PartitionFetch { is_reset, ..params })], &[]);
+            partitions.check_invariants();
+            (
+                partitions.get(slot).params.fetch_offset,
+                partitions.unwritten_bytes,
+            )
+        };
+        assert_eq!(report(&[20, 30], 10, false), (30, 200));
+        assert_eq!(report(&[], 20, false), (30, 100));
+        assert_eq!(report(&[], 28, false), (28, 0), "a part was not appended");
+        assert_eq!(report(&[40, 50], 28, true), (28, 0));
     }
 
     fn on(owner: usize) -> Target {

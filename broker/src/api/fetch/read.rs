@@ -59,7 +59,8 @@ pub(super) struct PartitionRead {
     pub(super) id: ReadId,
     pub(super) partition: PartitionId,
     pub(super) params: PartitionFetch,
-    /// Its share of the response, for a read from the disk or the remote tier.
+    /// Its share of the response, for a read from the disk or the remote tier. It is nothing for a follower that has too
+    /// much to write.
     pub(super) grant: Option<Limit>,
 }
 
@@ -116,6 +117,12 @@ impl ReadResult {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => Some(slice),
             Ok(_) | Err(_) => None,
         }
+    }
+
+    /// The offset after its records, if it has any.
+    pub(super) fn end_offset(&self) -> Option<i64> {
+        let slice = self.slice().filter(|slice| !slice.is_empty());
+        slice.map(|slice| slice.end_offset)
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -367,6 +374,7 @@ pub(super) fn follower_fetch(follower: Follower, params: PartitionFetch) -> Foll
     FollowerFetch {
         broker_epoch: follower.epoch,
         log_start_offset: params.log_start_offset,
-        fetch_offset: params.fetch_offset,
+        fetch_offset: params.reported_offset,
+        sent_offset: params.fetch_offset,
     }
 }

@@ -66,7 +66,9 @@ impl<'a> Reading<'a> {
         leader::check(shard, id, follower, self.read.params.current_leader_epoch)?;
         // A throttled fetch gets no records, but is validated and counts for the ISR. Records on the disk passed the
         // throttle and reserved their quota when they were found.
-        let is_throttled = self.pass != Pass::Disk && leader::is_throttled(shard, id, follower);
+        let is_throttled = self.pass != Pass::Disk
+            && (self.read.grant == Some(Limit::NOTHING)
+                || leader::is_throttled(shard, id, follower));
         if is_throttled {
             self.limit = Limit::NOTHING;
         }
@@ -81,9 +83,10 @@ impl<'a> Reading<'a> {
 
     fn in_tail(&self) -> Result<Option<Records>, ErrorCode> {
         let (log, offset, isolation) = (self.partition.log(), self.offset(), self.params.isolation);
+        let fetch = &self.read.params;
         if let Some(end) = self
             .partition
-            .divergence(self.read.params.last_fetched_epoch, offset)?
+            .divergence(fetch.last_fetched_epoch, fetch.reported_offset)?
         {
             return Ok(Some(Records::Diverging(end)));
         }
@@ -199,7 +202,7 @@ impl<'a> Reading<'a> {
             self.partition
                 .with_followers(|followers, _| followers.epoch_start())
         };
-        !slice.is_empty() && Some(self.offset()) < epoch_start()
+        !slice.is_empty() && !self.read.params.is_continued() && Some(self.offset()) < epoch_start()
     }
 
     /// Rejects a negative `partition_max_bytes` for a partition that has records, with Kafka's generic error.

@@ -57,6 +57,8 @@ pub(super) fn respond(
         hints: Vec::new(),
     };
     builder.response.reserve(builder.slices.capacity());
+    let is_pipelined = fetch.pipelining.is_some();
+    builder.response.accepts_pipelining = is_pipelined;
     let is_full = all.is_some();
     let mut all = all.into_iter().flatten();
     let mut budget = Budget::new(fetch.limits.bytes_max);
@@ -67,9 +69,11 @@ pub(super) fn respond(
         if !budget.admit(result.bytes(), result.params.bytes_limit()) {
             result.records = Ok(Records::Slice(LogSlice::default()));
         }
+        let bytes = result.bytes();
+        let end_offset = result.end_offset().filter(|_| is_pipelined);
         let report = Report {
             bounds: result.bounds,
-            has_records: result.bytes() > 0,
+            has_records: bytes > 0,
             has_failed: result.has_failed(),
             idle_offset: result.idle_offset,
         };
@@ -79,6 +83,9 @@ pub(super) fn respond(
         }
         if partitions.record(result.read, report) || is_full {
             builder.push_result(partitions.get(result.read.slot), result);
+        }
+        if let Some(end_offset) = end_offset {
+            partitions.continue_after(result.read.slot, end_offset, bytes);
         }
     });
     for idle in all {
@@ -133,6 +140,7 @@ impl Builder<'_> {
             outcome.current_leader = leader_hint(&image, id, outcome.error_code);
             self.hints.extend(outcome.current_leader);
         }
+        outcome.is_continued = outcome.records_bytes > 0 && entry.params.is_continued();
         self.count(entry, &outcome);
         if outcome.error_code == ErrorCode::KafkaStorageError
             && self.call.header.api_version < STORAGE_ERROR_FROM_VERSION

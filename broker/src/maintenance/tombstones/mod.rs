@@ -86,7 +86,7 @@ pub(crate) fn check_follower(
         return Err(ErrorCode::KafkaStorageError);
     }
     tracing::warn!(
-        partition = %partition.log().id(), follower, fetch_offset = params.fetch_offset, purge_offset,
+        partition = %partition.log().id(), follower, fetch_offset = params.reported_offset, purge_offset,
         "follower may have missed removed tombstones or transaction markers; it replicates the partition again"
     );
     Ok(Some(EpochEndOffset {
@@ -103,7 +103,7 @@ fn missed_purge_offset(
     follower: i32,
     params: PartitionFetch,
 ) -> Option<i64> {
-    let fetch_offset = params.fetch_offset;
+    let fetch_offset = params.reported_offset;
     if fetch_offset >= partition.high_watermark().get() {
         return None; // every fetch of an in-sync replica
     }
