@@ -5,15 +5,19 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::{Connection, ConnectionError, NodeIdentity};
-use host::resolver::resolve;
+use host::resolver::{report_connection, resolve};
 use protocol::codec::Request;
+use runtime::clock;
 
 use crate::shard::Shard;
 
 /// The maximum number of idle connections kept for each broker.
 pub(crate) const IDLE_MAX: usize = 16;
+/// The connections that a burst has opened are closed after this time without use, if another one is in use.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerError {
@@ -45,10 +49,15 @@ impl PeerError {
     }
 }
 
+struct Idle {
+    connection: Connection,
+    since: Duration,
+}
+
 /// The idle connections of one shard, by broker.
 #[derive(Default)]
 pub(crate) struct Peers {
-    idle: RefCell<BTreeMap<i32, Vec<Connection>>>,
+    idle: RefCell<BTreeMap<i32, Vec<Idle>>>,
     /// Which of a broker's addresses is tried first. One that drops packets would otherwise delay every connection.
     first_address: RefCell<BTreeMap<i32, SocketAddr>>,
 }
@@ -64,7 +73,7 @@ pub(crate) async fn send<R: Request>(
 ) -> Result<R::Response, PeerError> {
     let peers = &shard.replication.peers;
     let idle = peers.idle.borrow_mut().get_mut(&id).and_then(Vec::pop);
-    if let Some(mut connection) = idle
+    if let Some(Idle { mut connection, .. }) = idle
         && !connection.needs_new_lookup()
         && let Ok(response) = connection.call(request).await
     {
@@ -86,7 +95,7 @@ fn discard_unsent_on_close(connection: &Connection) -> Result<(), ConnectionErro
         return Ok(());
     };
     let address = connection.address();
-    let set = socket2::SockRef::from(stream).set_linger(Some(std::time::Duration::ZERO));
+    let set = socket2::SockRef::from(stream).set_linger(Some(Duration::ZERO));
     set.map_err(|source| ConnectionError::Io { address, source })
 }
 
@@ -94,8 +103,13 @@ impl Peers {
     fn keep(&self, id: i32, connection: Connection) {
         let mut idle = self.idle.borrow_mut();
         let of_broker = idle.entry(id).or_default();
+        let now = clock::monotonic();
+        of_broker.retain(|other| now < other.since + IDLE_TIME_MAX);
         if of_broker.len() < IDLE_MAX {
-            of_broker.push(connection);
+            of_broker.push(Idle {
+                connection,
+                since: now,
+            });
         }
     }
 }
@@ -156,7 +170,10 @@ pub(crate) async fn connect(
     for (index, &address) in addresses.iter().enumerate() {
         let target = (endpoint.host.as_str(), address);
         let ring = shard.ring.clone();
-        match Connection::open_to_node(ring, target, Some(&expected), &client_id, &security).await {
+        let opened =
+            Connection::open_to_node(ring, target, Some(&expected), &client_id, &security).await;
+        report_connection(&endpoint.host, address, opened.is_ok());
+        match opened {
             Ok(connection) => {
                 first_address.borrow_mut().insert(id, address);
                 return Ok(connection);

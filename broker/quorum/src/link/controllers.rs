@@ -11,7 +11,7 @@ use client::{Connection, ConnectionError, NodeIdentity, Security};
 use config::cluster::ControllerAddress;
 use futures_lite::future;
 use host::process_metrics::ProcessMetric;
-use host::resolver::resolve;
+use host::resolver::{report_connection, resolve};
 use metadata::image::{BrokerEndpoint, ClusterImage};
 use protocol::codec::Request;
 use protocol::messages::{BrokerRegistrationRequest, MetadataRequest};
@@ -306,7 +306,9 @@ impl Controllers {
             source: io::ErrorKind::NotFound.into(),
         };
         for address in addresses {
-            match self.open(id, host, address, security).await {
+            let opened = self.open(id, host, address, security).await;
+            report_connection(host, address, opened.is_ok());
+            match opened {
                 Ok(connection) => return Ok(connection),
                 Err(error) => last_error = error,
             }
