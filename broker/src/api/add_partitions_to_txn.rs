@@ -6,6 +6,7 @@
 
 use std::collections::HashSet;
 use std::rc::Rc;
+use std::time::Duration;
 
 use coordinator::txn::partitions::PartitionsRequest;
 use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
@@ -17,13 +18,17 @@ use protocol::messages::{
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
     AddPartitionsToTxnTransaction,
 };
+use runtime::tasks;
 
 use crate::api::common::producer_fencing;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
-use crate::txn::requests;
+use crate::shard::owners::in_order;
+use crate::txn::{batches, requests};
 
 pub(super) const BATCHED_FROM_VERSION: i16 = 4;
+/// How many transactions of one request may wait for their coordinators at once.
+const CONCURRENT_MAX: usize = 256;
 
 pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
     let request: AddPartitionsToTxnRequest = call.request()?;
@@ -32,15 +37,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
     let mut response = AddPartitionsToTxnResponse::default();
     if version >= BATCHED_FROM_VERSION {
         call.exempt();
-        for transaction in request.transactions {
-            let topic_results = add(&call, &transaction, version).await;
-            response
-                .results_by_transaction
-                .push(AddPartitionsToTxnResult {
-                    transactional_id: transaction.transactional_id,
-                    topic_results,
-                });
-        }
+        response.results_by_transaction = add_for_broker(&call, request.transactions).await;
     } else {
         let transaction = AddPartitionsToTxnTransaction {
             transactional_id: request.v3_and_below_transactional_id,
@@ -49,32 +46,81 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
             verify_only: false,
             topics: request.v3_and_below_topics,
         };
-        response.results_by_topic_v3_and_below = add(&call, &transaction, version).await;
+        response.results_by_topic_v3_and_below = add_for_client(&call, &transaction).await;
     }
     Ok(call.respond(&response))
 }
 
-async fn add(
+/// The transactions are added concurrently, so that they share commits and none waits for another's coordinator.
+async fn add_for_broker(
+    call: &Call,
+    transactions: Vec<AddPartitionsToTxnTransaction>,
+) -> Vec<AddPartitionsToTxnResult> {
+    let version = call.header.api_version;
+    let deadline = batches::deadline_of(call.client_id(), transactions.len() > 1);
+    let shard = Rc::clone(&call.connection.shard);
+    let add_one = move |(position, transaction)| {
+        let shard = Rc::clone(&shard);
+        async move {
+            (
+                position,
+                add_until(&shard, transaction, version, deadline).await,
+            )
+        }
+    };
+    let numbered = transactions.into_iter().enumerate();
+    in_order(tasks::for_each(numbered, CONCURRENT_MAX, add_one).await)
+}
+
+async fn add_until(
+    shard: &Rc<Shard>,
+    transaction: AddPartitionsToTxnTransaction,
+    version: i16,
+    deadline: Option<Duration>,
+) -> AddPartitionsToTxnResult {
+    let none_denied = HashSet::new();
+    let added = add(shard, &transaction, &none_denied, version);
+    let timed_out = |_| results(&transaction.topics, |_, _| ErrorCode::RequestTimedOut);
+    let topic_results = match deadline {
+        Some(deadline) => tasks::until(deadline, added)
+            .await
+            .unwrap_or_else(timed_out),
+        None => added.await,
+    };
+    AddPartitionsToTxnResult {
+        transactional_id: transaction.transactional_id,
+        topic_results,
+    }
+}
+
+async fn add_for_client(
     call: &Call,
     transaction: &AddPartitionsToTxnTransaction,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let topics = &transaction.topics;
+    let authorizer = call.authorizer();
+    if let Err(error) = authorizer.authorize_transactional_id(Write, &transaction.transactional_id)
+    {
+        return results(topics, |_, _| error);
+    }
+    // Clients may not write to internal topics.
+    let is_denied =
+        |name: &&str| is_internal_topic(name) || authorizer.authorize_topic(Write, name).is_err();
+    let names = topics.iter().map(|topic| &*topic.name);
+    let denied = names.filter(is_denied).collect();
+    let version = call.header.api_version;
+    add(&call.connection.shard, transaction, &denied, version).await
+}
+
+async fn add(
+    shard: &Rc<Shard>,
+    transaction: &AddPartitionsToTxnTransaction,
+    denied: &HashSet<&str>,
     version: i16,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let topics = &transaction.topics;
-    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
-    let mut denied = HashSet::new();
-    if version < BATCHED_FROM_VERSION {
-        if let Err(error) =
-            authorizer.authorize_transactional_id(Write, &transaction.transactional_id)
-        {
-            return results(topics, |_, _| error);
-        }
-        // Clients may not write to internal topics.
-        denied.extend(topics.iter().map(|topic| &*topic.name).filter(|name| {
-            is_internal_topic(name) || authorizer.authorize_topic(Write, name).is_err()
-        }));
-    }
     let image = shard.image();
-    let partition_error = |topic: &str, index: i32| partition_error(&image, &denied, topic, index);
+    let partition_error = |topic: &str, index: i32| partition_error(&image, denied, topic, index);
     let has_error = |topic: &AddPartitionsToTxnTopic| {
         let mut partitions = topic.partitions.iter();
         partitions.any(|index| partition_error(&topic.name, *index).is_some())

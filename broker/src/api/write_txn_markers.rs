@@ -13,7 +13,7 @@ use protocol::partition_id::PartitionId;
 use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::txn::markers;
+use crate::txn::{batches, markers};
 
 /// From this transaction version on, each marker bumps the epoch (KIP-890).
 const BUMPS_EPOCH_FROM_VERSION: i8 = 2;
@@ -55,7 +55,10 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
             topics,
         });
     }
-    let written = markers::write(shard, to_write).await;
+    let mut pairs = request.markers.windows(2);
+    let has_several_producers = pairs.any(|pair| pair[0].producer_id != pair[1].producer_id);
+    let deadline = batches::deadline_of(call.client_id(), has_several_producers);
+    let written = markers::write(shard, to_write, deadline).await;
     for ((result, topic, partition), written) in positions.into_iter().zip(written) {
         let partition_result = &mut response.markers[result].topics[topic].partitions[partition];
         partition_result.error_code = written.err().unwrap_or(ErrorCode::None).into();

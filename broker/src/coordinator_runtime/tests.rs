@@ -18,7 +18,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
-use runtime::tasks;
+use runtime::{clock, tasks};
 use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogId};
 
@@ -285,12 +285,30 @@ fn a_marker_is_acknowledged_once_it_is_replicated() {
         shard.apply_image(image, Placement::new(1), &ImageChange::default());
         let partition = shard.partition(id).await.unwrap();
 
-        let written = tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)]).await });
+        let written =
+            tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)], None).await });
         partition.log().durable().wait_for(1).await.unwrap();
         tasks::sleep(SHORT_WAIT).await;
         assert!(!written.is_finished(), "the follower has nothing");
         partition.log().set_replicated(1);
         assert_eq!(written.await, [Ok(())]);
+    });
+}
+
+#[test]
+fn a_marker_that_has_missed_its_deadline_is_not_appended_later() {
+    let image = cluster_with("t", 1, 1);
+    with_coordinator::<Transactions, _>(async |shard, _| {
+        let id = PartitionId::new(image.topic("t").unwrap().id, 0);
+        shard.apply_image(image, Placement::new(1), &ImageChange::default());
+        let partition = shard.partition(id).await.unwrap();
+        let full = append_order::hold(&shard).await;
+        let deadline = Some(clock::monotonic() + SHORT_WAIT);
+        let written = markers::write(&shard, vec![(id, COMMIT)], deadline).await;
+        assert_eq!(written, [Err(ErrorCode::RequestTimedOut)]);
+        drop(full);
+        tasks::sleep(SHORT_WAIT).await;
+        assert_eq!(partition.log().end_offset(), 0);
     });
 }
 
@@ -319,7 +337,7 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
             let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
             let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);
-            let late = markers::write(&shard, vec![(id, COMMIT)]);
+            let late = markers::write(&shard, vec![(id, COMMIT)], None);
             let offset = OffsetToCommit {
                 topic: Arc::clone(&topic.name),
                 topic_id: topic.id,
@@ -351,7 +369,10 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
             let is_pending = |groups: &Groups| groups.get("group").unwrap().offsets.has_pending();
             assert!(running.peek(is_pending));
             assert_eq!(late[0].is_err(), is_journal_full);
-            assert_eq!(markers::write(&shard, vec![(id, COMMIT)]).await, [Ok(())]);
+            assert_eq!(
+                markers::write(&shard, vec![(id, COMMIT)], None).await,
+                [Ok(())]
+            );
             assert!(!running.peek(is_pending));
             Groups::coordinators(&shard).end_all(&shard);
         });

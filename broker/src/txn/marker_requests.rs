@@ -1,9 +1,11 @@
-//! One attempt to write a transaction's marker to its partitions: one request to each leader, this broker included. Shell.
+//! One attempt to write a transaction's marker to its partitions: one request to each leader, this broker included. A
+//! request to another broker also carries the markers of other transactions. Shell.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use foldhash::HashMap;
 use futures_lite::future;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
@@ -18,6 +20,7 @@ use crate::coordinator_runtime::partition_name;
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
+use crate::txn::batches::{self, Batches, Part};
 use crate::txn::markers;
 use crate::txn::remote_coordinator::check;
 
@@ -27,6 +30,8 @@ const KEEPS_EPOCH: i8 = 1;
 
 /// How often a request without a response is checked against the metadata.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The size of one partition's marker in a request, with the longest topic name.
+const ENCODED_BYTES_MAX: usize = 280;
 
 /// Why a partition is not known to have the marker.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -43,6 +48,15 @@ pub(crate) enum MarkerError {
 
 type Results = Vec<(PartitionId, Result<(), MarkerError>)>;
 
+/// The error codes of a response, by producer id, topic and partition.
+type Codes<'a> = HashMap<(i64, &'a str, i32), i16>;
+
+/// A transaction's marker, with its partitions that one other broker leads.
+pub(super) struct RemoteMarker {
+    marker: Marker,
+    ids: Vec<PartitionId>,
+}
+
 /// Returns a result for each partition, in any order. `Ok` means that the marker is committed.
 pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionId>) -> Results {
     let image = shard.image();
@@ -58,15 +72,13 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
     let local = by_leader.remove(&own);
     let mut requests = Vec::with_capacity(by_leader.len());
     for (leader, ids) in by_leader {
-        let shard = Rc::clone(shard);
-        requests.push(tasks::spawn(async move {
-            let written = write_remote(&shard, leader, marker, &ids);
-            future::or(written, watch(&shard, leader, &ids)).await
-        }));
+        let remote = RemoteMarker { marker, ids };
+        requests.push(tasks::spawn(write_remote(Rc::clone(shard), leader, remote)));
     }
     if let Some(ids) = local {
-        let written = write_local(shard, marker, &ids);
-        results.extend(future::or(written, watch(shard, own, &ids)).await);
+        let written = Box::pin(write_local(shard, marker, &ids));
+        let written = unless_moved(shard, own, &ids, written).await;
+        results.extend(written.unwrap_or_else(|| fail_all(&ids, &MarkerError::NoResponse)));
     }
     for request in requests {
         results.extend(request.await);
@@ -77,18 +89,27 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
 /// Reports the stall of a request in flight, and abandons the request once other brokers lead all
 /// of its partitions. Abandoning it earlier would send the same leader a second marker, which could
 /// overtake the first.
-async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
-    loop {
-        tasks::sleep(CHECK_INTERVAL).await;
-        let image = shard.image();
-        let has_moved = |id: &PartitionId| leader_of(&image, *id).is_some_and(|now| now != leader);
-        if ids.iter().all(has_moved) {
-            return fail_all(ids, &MarkerError::NoResponse);
+async fn unless_moved<T>(
+    shard: &Shard,
+    leader: i32,
+    ids: &[PartitionId],
+    request: impl Future<Output = T>,
+) -> Option<T> {
+    let watch = async {
+        loop {
+            tasks::sleep(CHECK_INTERVAL).await;
+            let image = shard.image();
+            let has_moved =
+                |id: &PartitionId| leader_of(&image, *id).is_some_and(|now| now != leader);
+            if ids.iter().all(has_moved) {
+                return None;
+            }
+            for id in ids.iter().filter(|id| !has_moved(id)) {
+                report_stall(shard, *id, &MarkerError::NoResponse);
+            }
         }
-        for id in ids.iter().filter(|id| !has_moved(id)) {
-            report_stall(shard, *id, &MarkerError::NoResponse);
-        }
-    }
+    };
+    future::or(async { Some(request.await) }, watch).await
 }
 
 /// Reports a stalled marker and returns the backoff before the next attempt.
@@ -118,30 +139,61 @@ fn fail_all(ids: &[PartitionId], error: &MarkerError) -> Results {
 }
 
 async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> Results {
-    let written = markers::write(shard, ids.iter().map(|id| (*id, marker)).collect()).await;
+    let to_write = ids.iter().map(|id| (*id, marker)).collect();
+    let written = markers::write(shard, to_write, None).await;
     let results = written
         .into_iter()
         .map(|result| result.map_err(MarkerError::Rejected));
     ids.iter().copied().zip(results).collect()
 }
 
-async fn write_remote(shard: &Shard, leader: i32, marker: Marker, ids: &[PartitionId]) -> Results {
-    let image = shard.image();
-    let markers = ids.iter().filter_map(|id| encode(&image, *id, &marker));
-    let request = WriteTxnMarkersRequest {
-        markers: markers.collect(),
-    };
-    let response = match peers::send(shard, leader, &request).await {
-        Ok(response) => response,
-        Err(error) => return fail_all(ids, &MarkerError::RequestFailed(error.to_string())),
-    };
-    let result_of = |PartitionId { topic_id, index }: PartitionId| {
-        let topic = image.topic_by_id(topic_id);
-        let code =
-            topic.and_then(|topic| code_of(&response, marker.producer_id, &topic.name, index));
-        check(code.ok_or(MarkerError::NoResponse)?).map_err(MarkerError::Rejected)
-    };
-    ids.iter().map(|id| (*id, result_of(*id))).collect()
+async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
+    let is_failing = |id: &PartitionId| shard.stalls.is_failing(Activity::Marker, *id);
+    if remote.ids.iter().any(is_failing) {
+        batches::send_alone(&shard, leader, remote).await
+    } else {
+        batches::send_together(&shard, leader, remote).await
+    }
+}
+
+impl Part for RemoteMarker {
+    type Key = i64;
+    type Outcome = Results;
+
+    fn batches(shard: &Shard) -> &Batches<Self> {
+        &shard.transactions.remote_markers
+    }
+
+    fn key(&self) -> i64 {
+        self.marker.producer_id
+    }
+
+    fn bytes(&self) -> usize {
+        self.ids.len() * ENCODED_BYTES_MAX
+    }
+
+    async fn send(shard: &Shard, leader: i32, parts: &[Self]) -> Vec<Results> {
+        let image = shard.image();
+        let mut request = WriteTxnMarkersRequest::default();
+        let mut all_ids = Vec::new();
+        for Self { marker, ids } in parts {
+            let markers = ids.iter().filter_map(|id| encode(&image, *id, marker));
+            request.markers.extend(markers);
+            all_ids.extend(ids);
+        }
+        let sending = Box::pin(peers::send(shard, leader, &request));
+        let response = unless_moved(shard, leader, &all_ids, sending).await;
+        let codes = (response.as_ref()).map(|response| response.as_ref().map(codes_of));
+        let results_of = |Self { marker, ids }: &Self| match &codes {
+            None => fail_all(ids, &MarkerError::NoResponse),
+            Some(Err(error)) => fail_all(ids, &MarkerError::RequestFailed(error.to_string())),
+            Some(Ok(codes)) => {
+                let result = |id| result_of(&image, codes, marker.producer_id, id);
+                ids.iter().map(|id| (*id, result(*id))).collect()
+            }
+        };
+        parts.iter().map(results_of).collect()
+    }
 }
 
 fn encode(
@@ -170,20 +222,26 @@ fn encode(
     })
 }
 
-fn code_of(
-    response: &WriteTxnMarkersResponse,
+fn codes_of(response: &WriteTxnMarkersResponse) -> Codes<'_> {
+    let mut codes = Codes::default();
+    for marker in &response.markers {
+        for topic in &marker.topics {
+            for partition in &topic.partitions {
+                let key = (marker.producer_id, &*topic.name, partition.partition_index);
+                codes.insert(key, partition.error_code);
+            }
+        }
+    }
+    codes
+}
+
+fn result_of(
+    image: &ClusterImage,
+    codes: &Codes<'_>,
     producer_id: i64,
-    topic: &str,
-    partition: i32,
-) -> Option<i16> {
-    let of_producer = response.markers.iter();
-    let mut topics = of_producer
-        .filter(|marker| marker.producer_id == producer_id)
-        .flat_map(|marker| &marker.topics);
-    topics.find_map(|topic_result| {
-        let mut partitions = topic_result.partitions.iter();
-        let found = partitions
-            .find(|result| topic_result.name == topic && result.partition_index == partition);
-        found.map(|result| result.error_code)
-    })
+    id: PartitionId,
+) -> Result<(), MarkerError> {
+    let topic = image.topic_by_id(id.topic_id);
+    let code = topic.and_then(|topic| codes.get(&(producer_id, &*topic.name, id.index)).copied());
+    check(code.ok_or(MarkerError::NoResponse)?).map_err(MarkerError::Rejected)
 }

@@ -10,7 +10,7 @@ use config::internal_topics::GROUP_OFFSETS_TOPIC;
 use coordinator::group::Groups;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
-use runtime::clock;
+use runtime::{clock, tasks};
 use storage::journal::space::append_bytes;
 use storage::log::producer_state::transactions::Marker;
 
@@ -33,22 +33,42 @@ const APPENDED_AT_ONCE: usize = 256;
 type IndexedMarker = (usize, PartitionId, Marker);
 
 /// Appends every marker. Returns the results in the same order once all are durable.
+///
+/// At the `deadline` all of them fail with `REQUEST_TIMED_OUT`. None is appended afterwards, because it could then follow
+/// its own retry, and end the producer's next transaction.
 pub(crate) async fn write(
     shard: &Rc<Shard>,
     markers: Vec<(PartitionId, Marker)>,
+    deadline: Option<Duration>,
+) -> Vec<Result<(), ErrorCode>> {
+    let count = markers.len();
+    let written = write_on_owners(shard, markers, deadline);
+    let Some(deadline) = deadline else {
+        return written.await;
+    };
+    let written = tasks::until(deadline, written).await;
+    written.unwrap_or_else(|_| vec![Err(ErrorCode::RequestTimedOut); count])
+}
+
+async fn write_on_owners(
+    shard: &Rc<Shard>,
+    markers: Vec<(PartitionId, Marker)>,
+    deadline: Option<Duration>,
 ) -> Vec<Result<(), ErrorCode>> {
     let is_marked = |moving| markers.iter().any(|(id, _)| *id == moving);
     shard.moves.wait_for(is_marked).await;
     let markers = markers.into_iter().enumerate();
     let markers = markers.map(|(index, (id, marker))| (index, id, marker));
     let markers = by_owner(shard, markers, |(_, id, _)| *id);
-    in_order(on_owners(shard, markers, write_on_owner).await)
+    let write = move |owner, markers| write_on_owner(owner, markers, deadline);
+    in_order(on_owners(shard, markers, write).await)
 }
 
 /// Writes the markers of one shard. Runs on that shard.
 async fn write_on_owner(
     shard: Rc<Shard>,
     markers: Vec<IndexedMarker>,
+    deadline: Option<Duration>,
 ) -> Vec<(usize, Result<(), ErrorCode>)> {
     let mut written = Vec::with_capacity(markers.len());
     let mut ready = Vec::with_capacity(markers.len());
@@ -65,7 +85,7 @@ async fn write_on_owner(
     while ready.len() > 0 {
         let piece: Vec<_> = ready.by_ref().take(APPENDED_AT_ONCE).collect();
         pieces.spend(piece.len()).await;
-        pending.push(append(&shard, piece));
+        pending.push(append(&shard, piece, deadline));
     }
     for appended in pending {
         written.extend(appended.await);
@@ -77,15 +97,19 @@ async fn write_on_owner(
 fn append(
     shard: &Rc<Shard>,
     markers: Vec<(usize, Rc<Partition>, Marker)>,
+    deadline: Option<Duration>,
 ) -> impl Future<Output = Vec<(usize, Result<(), ErrorCode>)>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, Source::Markers, room, move |shard| {
         let now_ms = clock::now_ms();
+        let is_late = deadline.is_some_and(|deadline| clock::monotonic() >= deadline);
         let mut pending = PendingAppends::new(Until::Committed(REPLICATION_TIME));
         pending.reserve(markers.len());
         let mut results = Vec::with_capacity(markers.len());
         for (index, partition, marker) in markers {
-            let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
+            let appended = if is_late {
+                Err(ErrorCode::RequestTimedOut)
+            } else if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
                 coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
             } else {
                 partition.append_marker(&marker, now_ms)

@@ -5,9 +5,11 @@
 //! Shell: `requests` (requests and effects), `pending_markers` (completes a prepared
 //! transaction), `marker_requests` (one attempt to reach its leaders), `markers` (the append at a
 //! leader), `verification` (a producer's first write to a partition), `completions` (requests that
-//! wait for a completion), `remote_coordinator` (a coordinator on another broker), `producer_ids`
-//! (blocks of ids from the controller).
+//! wait for a completion), `remote_coordinator` (a coordinator on another broker), `batches` (one
+//! request to a broker for many transactions), `producer_ids` (blocks of ids from the controller).
 
+mod batch_queue;
+pub(crate) mod batches;
 pub(crate) mod completions;
 mod marker_requests;
 pub(crate) mod markers;

@@ -4,7 +4,7 @@
 //! that of the next transaction. Three rules keep a marker from arriving after its transaction is complete:
 //!
 //! * One task writes the markers of a transactional id, and has one request in flight for each partition.
-//! * The task sends nothing once its coordinator is unloaded. Its markers carry the epoch in which that coordinator was
+//! * The task begins no attempt once its coordinator is unloaded. Its markers carry the epoch in which that coordinator was
 //!   loaded, so the markers of a coordinator in a later epoch fence them.
 //! * Nothing fences them when the coordinator is loaded again in the same epoch, so the new task waits for the old one.
 

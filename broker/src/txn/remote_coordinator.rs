@@ -1,5 +1,8 @@
 //! Adds partitions to a transaction, or verifies them, at a coordinator on another broker. Shell.
 
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Once;
 
 use config::internal_topics::TRANSACTION_STATE_TOPIC;
@@ -8,26 +11,48 @@ use coordinator::txn::transaction::{Topics, TransactionVersion};
 use metadata::image::METADATA_VERSION;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
-    AddPartitionsToTxnTransaction,
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
+    AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 
 use crate::coordinator_runtime::key;
 use crate::replication::peers;
 use crate::shard::Shard;
+use crate::txn::batches::{self, Batches, Part};
 
 const KAFKA_3_6_METADATA_VERSION: i16 = 12;
+/// The size of a transaction or a topic in a request, without its name and its partitions.
+const ENTRY_BYTES_MAX: usize = 24;
 
 static SKIPPED_VERIFICATION: Once = Once::new();
 
+/// The partitions that are not in the transaction.
+type Missing = Result<Topics, ErrorCode>;
+
+/// What a shard keeps for the coordinators on other brokers.
+#[derive(Default)]
+pub(super) struct RemoteCoordinators {
+    batches: Batches<AddPartitionsToTxnTransaction>,
+    /// The partitions of the transaction state topic whose latest request has timed out.
+    slow_partitions: RefCell<BTreeSet<i32>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct RemoteCoordinator {
+    broker: i32,
+    /// Its partition of the transaction state topic.
+    partition: i32,
+}
+
 /// Returns the remote coordinator of a transactional id, or `None` if it is this broker or there is
 /// none.
-pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i32> {
+pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<RemoteCoordinator> {
     let image = shard.image();
     let topic = image.topic(TRANSACTION_STATE_TOPIC)?;
-    let index = key::partition_of(transactional_id, topic.partition_count())?;
-    let leader = topic.partition(index)?.leader;
-    (leader >= 0 && leader != shard.settings.node_id).then_some(leader)
+    let partition = key::partition_of(transactional_id, topic.partition_count())?;
+    let broker = topic.partition(partition)?.leader;
+    let is_remote = broker >= 0 && broker != shard.settings.node_id;
+    is_remote.then_some(RemoteCoordinator { broker, partition })
 }
 
 /// Sends `AddPartitionsToTxn` to a remote coordinator. The request only verifies the partitions if
@@ -36,59 +61,123 @@ pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i3
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if it is unreachable.
 pub(crate) async fn add_or_verify(
-    shard: &Shard,
-    coordinator: i32,
+    shard: &Rc<Shard>,
+    RemoteCoordinator { broker, partition }: RemoteCoordinator,
     request: &PartitionsRequest,
-) -> Result<Topics, ErrorCode> {
-    let verify_only = request.version == TransactionVersion::Classic;
-    if verify_only && !can_verify(shard, coordinator) {
+) -> Missing {
+    if request.version == TransactionVersion::Classic && !can_verify(shard, broker) {
         SKIPPED_VERIFICATION.call_once(|| {
             tracing::warn!(
-                coordinator,
+                coordinator = broker,
                 "transactional writes are not verified while their coordinator is older than Kafka 3.6"
             );
         });
         return Ok(Topics::new());
     }
+    let slow_partitions = &shard.transactions.remote_coordinators.slow_partitions;
+    if !slow_partitions.borrow().contains(&partition) {
+        let missing = batches::send_together(shard, broker, encode(request)).await;
+        if has_timed_out(&missing) {
+            slow_partitions.borrow_mut().insert(partition);
+        }
+        // The deadline of a batch is shorter than the time that a producer expects its request to get.
+        if missing != Err(ErrorCode::RequestTimedOut) {
+            return missing;
+        }
+    }
+    let missing = batches::send_alone(shard, broker, encode(request)).await;
+    if !has_timed_out(&missing) {
+        slow_partitions.borrow_mut().remove(&partition);
+    }
+    missing
+}
+
+/// A coordinator whose write is not replicated in time returns `COORDINATOR_NOT_AVAILABLE`.
+fn has_timed_out(missing: &Missing) -> bool {
+    matches!(
+        missing,
+        Err(ErrorCode::RequestTimedOut | ErrorCode::CoordinatorNotAvailable)
+    )
+}
+
+fn encode(request: &PartitionsRequest) -> AddPartitionsToTxnTransaction {
     let topics = request.topics.iter();
-    let transaction = AddPartitionsToTxnTransaction {
+    AddPartitionsToTxnTransaction {
         transactional_id: request.transactional_id.clone(),
         producer_id: request.producer.id,
         producer_epoch: request.producer.epoch,
-        verify_only,
+        verify_only: request.version == TransactionVersion::Classic,
         topics: topics
             .map(|(name, partitions)| AddPartitionsToTxnTopic {
                 name: name.clone(),
                 partitions: partitions.iter().copied().collect(),
             })
             .collect(),
-    };
-    let request = AddPartitionsToTxnRequest {
-        transactions: vec![transaction],
-        ..Default::default()
-    };
-    let result = peers::send(shard, coordinator, &request).await;
-    let response = result.map_err(|error| {
-        tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
-        ErrorCode::CoordinatorNotAvailable
-    })?;
-    missing_partitions(response, verify_only)
+    }
 }
 
-fn missing_partitions(
-    response: AddPartitionsToTxnResponse,
-    verify_only: bool,
-) -> Result<Topics, ErrorCode> {
-    match check(response.error_code) {
-        // This broker lacks the ACL, not the producer.
-        Err(ErrorCode::ClusterAuthorizationFailed) => return Err(ErrorCode::InvalidTxnState),
-        result => result?,
+impl Part for AddPartitionsToTxnTransaction {
+    type Key = String;
+    type Outcome = Missing;
+
+    fn batches(shard: &Shard) -> &Batches<Self> {
+        &shard.transactions.remote_coordinators.batches
     }
+
+    fn key(&self) -> String {
+        self.transactional_id.clone()
+    }
+
+    fn bytes(&self) -> usize {
+        let of_topic = |topic: &AddPartitionsToTxnTopic| {
+            ENTRY_BYTES_MAX + topic.name.len() + size_of_val(topic.partitions.as_slice())
+        };
+        let of_topics: usize = self.topics.iter().map(of_topic).sum();
+        ENTRY_BYTES_MAX + self.transactional_id.len() + of_topics
+    }
+
+    async fn send(shard: &Shard, broker: i32, parts: &[Self]) -> Vec<Missing> {
+        let request = AddPartitionsToTxnRequest {
+            transactions: parts.to_vec(),
+            ..Default::default()
+        };
+        match Box::pin(peers::send(shard, broker, &request)).await {
+            Ok(response) => outcomes(&response, parts),
+            Err(error) => {
+                tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
+                vec![Err(ErrorCode::CoordinatorNotAvailable); parts.len()]
+            }
+        }
+    }
+}
+
+/// Apache Kafka lists the results in the order in which they were complete.
+fn outcomes(
+    response: &AddPartitionsToTxnResponse,
+    transactions: &[AddPartitionsToTxnTransaction],
+) -> Vec<Missing> {
+    let results = response.results_by_transaction.iter();
+    let by_id: BTreeMap<_, _> = results
+        .map(|result| (&result.transactional_id, result))
+        .collect();
+    let outcome = |transaction: &AddPartitionsToTxnTransaction| {
+        match check(response.error_code) {
+            // This broker lacks the ACL, not the producer.
+            Err(ErrorCode::ClusterAuthorizationFailed) => return Err(ErrorCode::InvalidTxnState),
+            result => result?,
+        }
+        let result = by_id.get(&transaction.transactional_id);
+        let result = result.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        missing_partitions(result, transaction.verify_only)
+    };
+    transactions.iter().map(outcome).collect()
+}
+
+fn missing_partitions(result: &AddPartitionsToTxnResult, verify_only: bool) -> Missing {
     let mut missing = Topics::new();
     let mut attempted = Ok(());
-    let results = response.results_by_transaction.into_iter();
-    for topic in results.flat_map(|result| result.topic_results) {
-        for partition in topic.results_by_partition {
+    for topic in &result.topic_results {
+        for partition in &topic.results_by_partition {
             match check(partition.partition_error_code) {
                 Ok(()) => {}
                 // Kafka 3.6 and 3.7 report a missing partition as `INVALID_TXN_STATE`.
@@ -127,30 +216,58 @@ pub(crate) fn check(code: i16) -> Result<(), ErrorCode> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::{
-        AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
-    };
+    use protocol::messages::{AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult};
 
     use super::*;
 
-    fn outcome(error: ErrorCode, by_partition: &[ErrorCode]) -> Result<Topics, ErrorCode> {
+    fn transaction(id: &str) -> AddPartitionsToTxnTransaction {
+        AddPartitionsToTxnTransaction {
+            transactional_id: id.into(),
+            verify_only: true,
+            ..Default::default()
+        }
+    }
+
+    fn result(id: &str, by_partition: &[ErrorCode]) -> AddPartitionsToTxnResult {
         let results = (0..).zip(by_partition);
         let results = results.map(|(index, error)| AddPartitionsToTxnPartitionResult {
             partition_index: index,
             partition_error_code: error.code(),
         });
+        AddPartitionsToTxnResult {
+            transactional_id: id.into(),
+            topic_results: vec![AddPartitionsToTxnTopicResult {
+                name: "t".into(),
+                results_by_partition: results.collect(),
+            }],
+        }
+    }
+
+    fn outcome(error: ErrorCode, by_partition: &[ErrorCode]) -> Missing {
         let response = AddPartitionsToTxnResponse {
             error_code: error.code(),
-            results_by_transaction: vec![AddPartitionsToTxnResult {
-                transactional_id: "id".into(),
-                topic_results: vec![AddPartitionsToTxnTopicResult {
-                    name: "t".into(),
-                    results_by_partition: results.collect(),
-                }],
-            }],
+            results_by_transaction: vec![result("id", by_partition)],
             ..Default::default()
         };
-        missing_partitions(response, true)
+        outcomes(&response, &[transaction("id")]).remove(0)
+    }
+
+    #[test]
+    fn each_transaction_gets_its_own_result_and_none_is_verified_without_one() {
+        let response = AddPartitionsToTxnResponse {
+            results_by_transaction: vec![
+                result("fenced", &[ErrorCode::ProducerFenced]),
+                result("valid", &[ErrorCode::None]),
+            ],
+            ..Default::default()
+        };
+        let transactions = ["valid", "omitted", "fenced"].map(transaction);
+        let expected = [
+            Ok(Topics::new()),
+            Err(ErrorCode::CoordinatorNotAvailable),
+            Err(ErrorCode::ProducerFenced),
+        ];
+        assert_eq!(outcomes(&response, &transactions), expected);
     }
 
     #[test]

@@ -17,9 +17,12 @@ use runtime::tasks::Elapsed;
 use crate::coordinator_runtime::running::Running;
 use crate::coordinator_runtime::{Coordinated, CoordinatorLocation, Coordinators, active, locate};
 use crate::shard::Shard;
+use crate::txn::batches::Batches;
 use crate::txn::completions::Completions;
+use crate::txn::marker_requests::RemoteMarker;
 use crate::txn::pending_markers::{self, PendingMarkers};
 use crate::txn::producer_ids::{self, ProducerIds};
+use crate::txn::remote_coordinator::RemoteCoordinators;
 
 /// The transaction state of one shard.
 #[derive(Default)]
@@ -28,6 +31,8 @@ pub(crate) struct TransactionCoordination {
     pub(crate) completions: Completions,
     pub(crate) pending_markers: PendingMarkers,
     pub(crate) producer_ids: ProducerIds,
+    pub(super) remote_markers: Batches<RemoteMarker>,
+    pub(super) remote_coordinators: RemoteCoordinators,
 }
 
 impl Coordinated for Transactions {
