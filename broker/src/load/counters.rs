@@ -7,17 +7,18 @@ use admin::broker_status::{Ranking, Traffic};
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 
+use super::in_flight::InFlight;
 use super::stalls::LoopStalls;
-use super::window::{ClientName, Window};
+use super::window::{ClientName, LimitedConnection, Window};
 use crate::partition::Partition;
 
 /// The traffic of one partition or connection since the last sample.
 #[derive(Debug, Default)]
-pub(crate) struct TrafficCounter(Cell<Traffic>);
+pub(super) struct TrafficSum(Cell<Traffic>);
 
-impl TrafficCounter {
+impl TrafficSum {
     #[inline]
-    pub(crate) fn add(&self, traffic: Traffic) {
+    fn add(&self, traffic: Traffic) {
         let mut sum = self.0.get();
         sum += traffic;
         self.0.set(sum);
@@ -28,9 +29,32 @@ impl TrafficCounter {
     }
 }
 
+/// What one connection has done since the last sample.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficCounter {
+    pub(super) sum: TrafficSum,
+    pub(super) in_flight: Cell<InFlight>,
+}
+
+impl TrafficCounter {
+    #[inline]
+    pub(crate) fn add(&self, traffic: Traffic) {
+        self.sum.add(traffic);
+    }
+
+    /// Counts the response to a produce request.
+    #[inline]
+    pub(crate) fn add_produce(&self, response_nanos: u64, in_flight: u8) {
+        self.in_flight.update(|before| InFlight {
+            nanos: before.nanos + response_nanos,
+            peak: before.peak.max(in_flight),
+        });
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct PartitionCounter {
-    pub(super) appended: TrafficCounter,
+    pub(super) appended: TrafficSum,
     /// Whether it is in `LoadCounters::active`.
     pub(super) is_listed: Cell<bool>,
 }
@@ -41,6 +65,8 @@ pub(super) struct ClientCounts {
     pub(super) total: Traffic,
     pub(super) all: Ranking<ClientName>,
     pub(super) throttled: Ranking<ClientName>,
+    /// The busiest.
+    pub(super) limited: Option<LimitedConnection>,
 }
 
 /// One for each shard.

@@ -3,6 +3,7 @@
 
 pub(crate) mod counters;
 mod health_facts;
+mod in_flight;
 pub(crate) mod reached_limits;
 pub(crate) mod sampler;
 pub(crate) mod stalls;

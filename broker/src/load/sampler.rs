@@ -11,7 +11,7 @@ use runtime::thread_times::ThreadTimes;
 use runtime::{clock, tasks};
 use storage::store::Purpose;
 
-use super::window::{DiskCounts, LISTED, Lag, Sample};
+use super::window::{DiskCounts, LISTED, Lag, LimitedConnection, Sample};
 use crate::metrics::meters::truncate_name;
 use crate::net::connection::Connection;
 use crate::shard::Shard;
@@ -136,11 +136,13 @@ async fn take_clients(shard: &Shard, sample: &mut Sample, pieces: &mut Pieces<'_
     sample.of_clients = clients.total;
     sample.clients = clients.all.busiest(LISTED);
     sample.throttled_clients = clients.throttled.busiest(LISTED);
+    sample.limited_connection = clients.limited;
 }
 
 /// Moves a connection's traffic to its shard's counters, under its latest client id.
 pub(crate) fn take_connection(connection: &Connection) {
-    let traffic = connection.traffic.take();
+    let traffic = connection.traffic.sum.take();
+    let in_flight = connection.traffic.in_flight.take();
     let is_throttled = connection.quotas.take_throttled();
     let is_idle = traffic == Traffic::default() && !is_throttled;
     if is_idle || connection.current_request.get().is_from_follower {
@@ -154,6 +156,14 @@ pub(crate) fn take_connection(connection: &Connection) {
     clients.total += traffic;
     if is_throttled {
         clients.throttled.add(name.clone(), traffic);
+    }
+    let is_busier = |other: &LimitedConnection| traffic.bytes_in > other.traffic.bytes_in;
+    if in_flight.is_limit(&traffic, INTERVAL) && clients.limited.as_ref().is_none_or(is_busier) {
+        clients.limited = Some(LimitedConnection {
+            client: name.clone(),
+            traffic,
+            in_flight,
+        });
     }
     clients.all.add(name, traffic);
 }

@@ -5,12 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use admin::broker_status::{
-    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, Ranking, ShardLoad, ShardStall,
-    SlowFollower, Traffic,
+    ClientLoad, CpuQuota, DiskLoad, LimitedProducer, Load, PartitionLoad, Ranking, ShardLoad,
+    ShardStall, SlowFollower, Traffic,
 };
 use metadata::image::ClusterImage;
 use protocol::partition_id::PartitionId;
 use runtime::tasks::Stall;
+
+use super::in_flight::InFlight;
 
 const SAMPLES: usize = 2;
 /// How many partitions and clients the load lists.
@@ -35,11 +37,20 @@ pub(super) struct Sample {
     pub(super) partitions: Vec<(PartitionId, Traffic)>,
     pub(super) clients: Vec<(ClientName, Traffic)>,
     pub(super) throttled_clients: Vec<(ClientName, Traffic)>,
+    pub(super) limited_connection: Option<LimitedConnection>,
     pub(super) disks: BTreeMap<PathBuf, DiskCounts>,
     /// By follower, at the end of the interval.
     pub(super) lags: BTreeMap<i32, Lag>,
     /// Only one shard reads it.
     pub(super) cpu_quota: Option<host::cpu::Quota>,
+}
+
+/// The connection of a producer whose requests in flight were its limit in one interval.
+#[derive(Debug, Clone)]
+pub(super) struct LimitedConnection {
+    pub(super) client: ClientName,
+    pub(super) traffic: Traffic,
+    pub(super) in_flight: InFlight,
 }
 
 /// One shard's writes to a log directory. The times of shortage are those of all shards.
@@ -137,6 +148,28 @@ impl Window {
         })
     }
 
+    /// That of the latest sample, if every sample has one.
+    fn limited_producer(&self) -> Option<LimitedProducer> {
+        if self
+            .0
+            .iter()
+            .any(|sample| sample.limited_connection.is_none())
+        {
+            return None;
+        }
+        let latest = self.0.back()?;
+        let connection = latest.limited_connection.as_ref()?;
+        let [user, client_id] = connection.client.clone();
+        let requests = connection.traffic.requests.max(1.0);
+        Some(LimitedProducer {
+            user,
+            client_id,
+            requests_in_flight: connection.in_flight.peak.into(),
+            response_seconds: connection.in_flight.time().as_secs_f64() / requests,
+            per_second: connection.traffic.per_second(latest.time.as_secs_f64()),
+        })
+    }
+
     /// The followers that were behind in every sample of a full window.
     fn lags(&self) -> impl Iterator<Item = (&i32, &Lag)> {
         let latest = self.0.get(SAMPLES - 1).into_iter();
@@ -167,6 +200,7 @@ impl Windows<'_> {
             partitions: self.partitions(),
             clients,
             throttled_clients: self.clients(|sample| &sample.throttled_clients),
+            limited_producers: self.limited_producers(),
             disks: self.disks(),
             slow_followers: self.slow_followers(),
             cpu_quota: self.all.iter().find_map(Window::cpu_quota),
@@ -226,6 +260,17 @@ impl Windows<'_> {
         };
         let busiest = self.ranking(list).busiest(LISTED);
         busiest.into_iter().map(describe).collect()
+    }
+
+    fn limited_producers(&self) -> Vec<LimitedProducer> {
+        let mut all = Vec::from_iter(self.all.iter().filter_map(Window::limited_producer));
+        all.sort_by(|one, other| {
+            other
+                .per_second
+                .bytes_in
+                .total_cmp(&one.per_second.bytes_in)
+        });
+        all
     }
 
     fn disks(&self) -> Vec<DiskLoad> {

@@ -15,7 +15,7 @@ use protocol::types::Uuid;
 use security::audit::one_line;
 
 use crate::maintenance::compaction::CleanerStatus;
-use crate::metrics::timing::{RequestInfo, RequestTimes, Timing};
+use crate::metrics::timing::{RequestInfo, RequestTimes, TOTAL, Timing};
 use crate::net::connection::Connection;
 
 /// Limits the number of tracked clients, because clients choose their own names.
@@ -212,9 +212,13 @@ pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending:
     let RequestInfo {
         key,
         is_from_follower,
+        in_flight,
         correlation_id,
         ..
     } = timing.request;
+    if key == ApiKey::Produce {
+        connection.traffic.add_produce(phases[TOTAL], in_flight);
+    }
     shard
         .meters
         .borrow_mut()

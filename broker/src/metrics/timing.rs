@@ -15,6 +15,8 @@ const NANOS_PER_MILLI: u64 = 1_000_000;
 pub(crate) struct RequestInfo {
     pub(crate) key: ApiKey,
     pub(crate) is_from_follower: bool,
+    /// The requests of its connection that had no response when it was queued, including itself.
+    pub(crate) in_flight: u8,
     pub(crate) correlation_id: i32,
     /// How long the request itself asked to wait.
     pub(crate) wait_ms: u32,
@@ -29,6 +31,7 @@ impl RequestInfo {
         Self {
             key,
             is_from_follower: false,
+            in_flight: 0,
             correlation_id,
             wait_ms: if waits { u32::MAX } else { 0 },
         }

@@ -51,6 +51,16 @@ impl State {
         Some(response)
     }
 
+    /// A response that the writer has taken is not in flight, because the client may already have it.
+    #[inline]
+    fn push_timing(&mut self, mut timing: Option<Timing>) {
+        if let Some(timing) = &mut timing {
+            let in_flight = self.timings.len().saturating_sub(self.taken) + 1;
+            timing.request.in_flight = u8::try_from(in_flight).unwrap_or(u8::MAX);
+        }
+        self.timings.push_back((timing, None));
+    }
+
     fn wake_reader(&mut self) {
         if let Some(reader) = self.reader.take() {
             reader.wake();
@@ -107,7 +117,7 @@ impl ResponseQueue {
     /// the writer's waker, while its data is still in the CPU cache.
     #[inline]
     pub(crate) fn push(&self, timing: Option<Timing>, mut response: HandlerResult) {
-        self.state.borrow_mut().timings.push_back((timing, None));
+        self.state.borrow_mut().push_timing(timing);
         let writer = self.state.borrow_mut().writer.take();
         if let Some(writer) = &writer {
             match response.poll_outcome(&mut Context::from_waker(writer)) {

@@ -15,6 +15,7 @@ from harness import (
     Disk,
     Fields,
     Limits,
+    SlowVolume,
     VerifiedLoad,
     error_codes,
     fetch_request,
@@ -169,6 +170,17 @@ def test_an_iops_limit(cluster: Cluster) -> None:
     with producing(node, "sensor", dict.fromkeys(range(4), TINY), 2):
         limit = named(cluster, "disk_iops")
     assert 'client "sensor"' in limit["description"] and "IOPS" in limit["advice"]
+
+
+@pytest.mark.release
+@pytest.mark.alone
+def test_a_producer_with_five_small_batches_in_flight(cluster: Cluster) -> None:
+    [node] = cluster.start(shards=1, limits=Limits(disk=SlowVolume(latency_seconds=0.003)))
+    cluster.admin.create_topic("t")
+    with producing(node, "perf-test", {0: record_batch([bytes(16 * KIB)])}, 5):
+        limit = named(cluster, "requests_in_flight")
+    assert 'client "perf-test"' in limit["description"] and "5 at a time" in limit["description"]
+    assert "batch.size" in limit["advice"] and "more partitions" in limit["advice"]
 
 
 @pytest.mark.release

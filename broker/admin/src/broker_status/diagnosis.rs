@@ -35,6 +35,10 @@ const CAUSE_SHARE: f64 = 0.25;
 const TINY_BATCH_BYTES: f64 = 1024.0;
 /// A client that sends fewer has nothing to gather by lingering.
 const TINY_BATCHES_PER_SECOND_MIN: f64 = 50.0;
+/// An idempotent producer may have no more requests in flight.
+const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
+/// With fewer batches in a request, a producer mostly writes to one partition at a time.
+const SEVERAL_BATCHES: f64 = 2.0;
 
 /// The most important first.
 pub fn diagnose(load: &Load) -> Vec<Limit> {
@@ -54,6 +58,10 @@ pub fn diagnose(load: &Load) -> Vec<Limit> {
     }
     limits.extend(slow_followers(load));
     limits.extend(client_quota(load));
+    // Any other limit makes producers wait too, and is then the cause.
+    if limits.is_empty() && load.seconds >= SECONDS_MIN {
+        limits.extend(requests_in_flight(load));
+    }
     limits
 }
 
@@ -278,6 +286,36 @@ fn client_quota(load: &Load) -> Option<Limit> {
             phrases::client_with_rate(client)
         ),
         advice: "If that is not intended, raise the quota with `millrace quota set`.".to_owned(),
+    })
+}
+
+fn requests_in_flight(load: &Load) -> Option<Limit> {
+    let producer = load.limited_producers.first()?;
+    let rate = &producer.per_second;
+    if rate.weight() < WEIGHT_MIN {
+        return None;
+    }
+    let name = phrases::client_id(&producer.client_id);
+    let mut remedies = vec!["raise batch.size and linger.ms"];
+    if producer.requests_in_flight < IDEMPOTENT_IN_FLIGHT_MAX {
+        remedies.push("send asynchronously with max.in.flight.requests.per.connection=5");
+    }
+    if rate.batches < SEVERAL_BATCHES * rate.requests {
+        remedies.push("write to more partitions");
+    }
+    Some(Limit {
+        kind: LimitKind::RequestsInFlight,
+        description: format!(
+            "The requests in flight limit {name} to {}/s on a connection: it sends {} at a time, with batches of {}, and each waits {:.1} ms for the disk and the replicas.",
+            bytes(rate.bytes_in),
+            producer.requests_in_flight,
+            bytes(rate.batch_bytes()?),
+            producer.response_seconds * 1e3
+        ),
+        advice: format!(
+            "Have {name} {}, or run more producers.",
+            remedies.join(", ")
+        ),
     })
 }
 

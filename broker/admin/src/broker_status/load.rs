@@ -18,6 +18,8 @@ pub struct Load {
     pub clients: Vec<ClientLoad>,
     /// The clients that a quota has throttled, the busiest first.
     pub throttled_clients: Vec<ClientLoad>,
+    /// At most one of each shard, the busiest first.
+    pub limited_producers: Vec<LimitedProducer>,
     pub disks: Vec<DiskLoad>,
     /// The slowest first.
     pub slow_followers: Vec<SlowFollower>,
@@ -67,6 +69,18 @@ pub struct ClientLoad {
     pub client_id: String,
     /// The shards on which its connections are among the busiest.
     pub shards: Vec<usize>,
+    pub per_second: Traffic,
+}
+
+/// One connection of a producer that nearly always waits with all the requests that it may have in flight.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LimitedProducer {
+    pub user: String,
+    pub client_id: String,
+    pub requests_in_flight: u32,
+    /// The mean time of a request in the broker.
+    pub response_seconds: f64,
     pub per_second: Traffic,
 }
 

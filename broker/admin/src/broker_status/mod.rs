@@ -19,7 +19,8 @@ use client::ConnectionError;
 pub use self::diagnosis::{WRITES_PER_SHARD, diagnose};
 pub use self::health_facts::{HealthFacts, UnavailablePartitions};
 pub use self::load::{
-    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, ShardLoad, ShardStall, SlowFollower,
+    ClientLoad, CpuQuota, DiskLoad, LimitedProducer, Load, PartitionLoad, ShardLoad, ShardStall,
+    SlowFollower,
 };
 pub use self::messages::{StatusRequest, StatusResponse};
 pub use self::report::{BrokerStatus, Limit, LimitKind};

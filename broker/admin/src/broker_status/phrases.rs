@@ -23,7 +23,11 @@ pub(super) fn partition(load: &PartitionLoad) -> String {
 }
 
 pub(super) fn client(load: &ClientLoad) -> String {
-    format!("client \"{}\"", escaped(&load.client_id))
+    client_id(&load.client_id)
+}
+
+pub(super) fn client_id(id: &str) -> String {
+    format!("client \"{}\"", escaped(id))
 }
 
 /// The client with what it mainly does.

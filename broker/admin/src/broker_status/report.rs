@@ -48,6 +48,7 @@ pub enum LimitKind {
     Memory,
     SlowFollower,
     ClientQuota,
+    RequestsInFlight,
     /// A kind of a later release.
     #[default]
     #[serde(other)]

@@ -191,6 +191,54 @@ fn shards_that_are_too_many_for_the_iops_are_named_with_a_setting() {
     assert!(!advice(32, 0.05, 30_000.0).contains("millrace.shards"));
 }
 
+fn with_limited_producer(load: Load, in_flight: u32, batches_per_request: f64) -> Load {
+    with(load, |load| {
+        load.limited_producers.push(LimitedProducer {
+            client_id: "app".into(),
+            requests_in_flight: in_flight,
+            response_seconds: 0.0045,
+            per_second: Traffic {
+                requests: 1000.0 / batches_per_request,
+                ..batches(1000.0, 16.0 * KIB)
+            },
+            ..LimitedProducer::default()
+        });
+    })
+}
+
+#[test]
+fn a_producer_is_named_with_the_settings_that_put_more_in_flight() {
+    for (in_flight, batches_per_request, description, advice) in [
+        (
+            5,
+            1.0,
+            "sends 5 at a time",
+            "linger.ms, write to more partitions",
+        ),
+        (
+            5,
+            8.0,
+            "waits 4.5 ms",
+            "batch.size and linger.ms, or run more",
+        ),
+        (
+            1,
+            1.0,
+            "client \"app\"",
+            "max.in.flight.requests.per.connection=5",
+        ),
+    ] {
+        let load = with_limited_producer(even(), in_flight, batches_per_request);
+        assert_limit(&load, LimitKind::RequestsInFlight, description, advice);
+    }
+}
+
+#[test]
+fn a_producer_that_waits_for_a_saturated_disk_is_not_the_limit() {
+    let load = with_limited_producer(short_of(even(), 1.0, 0.0), 5, 1.0);
+    assert_limit(&load, LimitKind::DiskBandwidth, "/data", "bandwidth");
+}
+
 #[test]
 fn a_cpu_quota_explains_busy_shards_and_slow_writes() {
     let load = with_quota(short_of(busy(even(), &[0, 1], 0.3), 1.0, 0.0), 1.0, 0.9);
