@@ -271,7 +271,9 @@ impl Shards {
 
     /// Gives a connection to the shard that the acceptor chooses.
     pub(crate) fn accept(&self, socket: Rc<dyn SimulatedSocket>, peer: SocketAddr) {
-        if let Ok(target) = self.all[ACCEPTOR].clients.counts.admit(peer.ip(), 0) {
+        let counts = &self.all[ACCEPTOR].clients.counts;
+        if counts.count(peer.ip(), 0).is_ok() {
+            let target = counts.choose_shard();
             connection::open(&self.all[target], Socket::simulated(socket), peer, 0);
         }
     }

@@ -72,9 +72,11 @@ use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::error_codes::ErrorCodes;
 use crate::metrics::meters::truncate_name;
 use crate::net::broker_memory::Decoded;
+use crate::net::client_limits::Refusal;
 use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
+use crate::net::identification::{self, Identity};
 use crate::net::memory_limits;
 use crate::net::request_class::RequestClass;
 use crate::net::response::Response;
@@ -235,6 +237,8 @@ pub(crate) enum CloseReason {
     FetchAbandoned,
     #[error("a produce with acks=0 failed")]
     AcksZeroProduceFailed,
+    #[error(transparent)]
+    ConnectionLimit(#[from] Refusal),
 }
 
 /// A request that is being handled, with its connection and principal.
@@ -428,6 +432,11 @@ pub(crate) fn overlaps_writes(connection: &Connection, frame: &Frame) -> bool {
 /// # Errors
 /// The connection must be closed.
 pub(crate) fn handle(connection: &Rc<Connection>, frame: Frame) -> Result<Handling, CloseReason> {
+    if !connection.classifier.is_identified()
+        && let Some(identity) = identification::identify(connection, &frame)
+    {
+        return Ok(report_and_handle(Rc::clone(connection), identity, frame));
+    }
     let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(malformed_header)?;
@@ -461,6 +470,18 @@ pub(crate) fn handle(connection: &Rc<Connection>, frame: Frame) -> Result<Handli
     } else {
         fetch::handle(call).map(Handling::Done)
     }
+}
+
+/// Handles the request that has identified its connection, once the connection limits allow it.
+#[cold]
+fn report_and_handle(connection: Rc<Connection>, identity: Identity, frame: Frame) -> Handling {
+    Handling::Running(Box::pin(async move {
+        let frame = identification::report(&connection, identity, frame).await?;
+        match handle(&connection, frame)? {
+            Handling::Done(result) => Ok(result),
+            Handling::Running(result) => result.await,
+        }
+    }))
 }
 
 async fn reserve_and_handle(

@@ -16,6 +16,7 @@ use crate::net::close_rate::CloseRate;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
 use crate::net::memory_limits::MemoryLimits;
+use crate::net::node_connections::NodeConnections;
 use crate::net::partial_authentications::PartialAuthentications;
 use crate::net::request_class::RequestClass;
 use crate::net::unsent_responses::UnsentResponses;
@@ -33,6 +34,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct Clients {
     pub(crate) connections: RefCell<Slab<Rc<Connection>>>,
     pub(crate) counts: ConnectionCounts,
+    pub(crate) nodes: NodeConnections,
     pub(crate) limits: MemoryLimits,
     pub(super) broker_memory: BrokerMemory,
     pub(super) waiting_produces: WaitingProduces,
@@ -79,6 +81,7 @@ impl Clients {
                 shards,
                 ConnectionLimits::new(settings, &settings.listeners),
             ),
+            nodes: NodeConnections::new(settings.listeners.len()),
             limits,
             broker_memory: BrokerMemory::new(limits.broker_pool()),
             waiting_produces: WaitingProduces::default(),

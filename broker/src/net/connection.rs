@@ -386,7 +386,7 @@ pub(crate) fn take_over(shard: &Rc<Shard>, stream: TcpStream, peer: SocketAddr, 
         Ok(socket) => open(shard, socket, peer, listener),
         Err(error) => {
             tracing::debug!(%peer, %error, "connection ended");
-            shard.release_connection(peer.ip(), listener);
+            shard.release_connection(peer, listener);
         }
     }
 }
@@ -469,7 +469,7 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         .borrow_mut()
         .connections_of(connection.listener)
         .closed += 1;
-    shard.release_connection(connection.peer.ip(), connection.listener);
+    shard.release_connection(connection.peer, connection.listener);
 }
 
 async fn open_streams(connection: &Rc<Connection>) -> Option<Streams> {

@@ -43,6 +43,15 @@ impl ConnectionRates {
         self.by_listener.replace(limits.collect());
     }
 
+    /// Whether a new connection on this listener would have to wait.
+    pub(super) fn is_exceeded(&self, listener: usize, now: Duration) -> bool {
+        let mut buckets = self.buckets.borrow_mut();
+        self.by_listener.borrow()[listener].iter().any(|limit| {
+            let rate = buckets.rate(*limit, self.windows.burst_span(), now);
+            !rate.debt(now).is_zero()
+        })
+    }
+
     /// Records a new connection. Returns how long it, and the connections queued behind it, must wait.
     pub(super) fn accept_delay(&self, listener: usize, now: Duration) -> Duration {
         let mut pause = Duration::ZERO;

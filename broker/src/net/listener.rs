@@ -19,9 +19,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
 use super::socket_memory::monitor;
-use crate::net::{close_log, connection};
+use crate::net::client_limits::{self, Refusal};
+use crate::net::uncounted::ConnectionId;
+use crate::net::{close_log, connection, node_connections};
 use crate::shard::Shard;
-use crate::shard::connection_counts::LimitReached;
 
 /// How long to wait for a port that is in use but belongs to no process.
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(5);
@@ -191,31 +192,24 @@ impl Throttling {
     }
 }
 
-/// Assigns a new connection to the shard with the fewest. At the connection limit it waits, and later connections
-/// wait in the kernel's backlog, as in Kafka.
+/// Assigns a new connection to the shard with the fewest. At a connection limit it waits, and later connections
+/// wait in the kernel's backlog, as in Kafka, unless those of other nodes may be among them.
 async fn assign(shard: &Rc<Shard>, socket: Socket, listener: usize, throttling: &mut Throttling) {
     let Some(Ok(peer)) = socket.stream().map(prepare) else {
         return;
     }; // reset before it was accepted
-    let (rates, now) = (&shard.clients.rates, clock::monotonic());
-    if !shard.settings.listeners[listener].controller
-        && let Err(time) = rates.admit(&shard.image().client_quotas, peer.ip(), now)
+    let id = ConnectionId { listener, peer };
+    let now = clock::monotonic();
+    let is_used_by_nodes = node_connections::is_used_by_nodes(shard, listener);
+    if !is_used_by_nodes
+        && let Err(refusal @ Refusal::AddressRate(time)) = client_limits::charge_address(shard, id)
     {
-        close_log::closed(
-            peer,
-            &"the connection_creation_rate of its address is reached",
-        );
+        close_log::closed(peer, &refusal);
         return throttling.hold(socket, time);
     }
     if lacks_memory_for(shard, peer, listener) {
         close_log::closed(peer, &"millrace.memory.bytes is reached");
         return throttling.hold(socket, CRITICAL_HOLD);
-    }
-    let pause = rates.accept_delay(listener, now);
-    if !pause.is_zero() {
-        throttling
-            .warn_rate_limited("max.connection.creation.rate is reached: new connections wait");
-        runtime::tasks::sleep(pause).await;
     }
     if monitor::is_short() && !is_only_for_nodes(shard, listener) {
         throttling.warn_rate_limited(
@@ -226,17 +220,15 @@ async fn assign(shard: &Rc<Shard>, socket: Socket, listener: usize, throttling: 
             runtime::tasks::sleep(CROWDED_PAUSE).await;
         }
     }
-    let target = loop {
-        match shard.clients.counts.admit(peer.ip(), listener) {
-            Ok(target) => break target,
-            Err(limit @ LimitReached::Total) => {
-                throttling
-                    .warn_rate_limited(&format!("{limit}: new connections wait until others end"));
-                shard.clients.counts.room(listener).await;
-            }
-            Err(limit @ LimitReached::Address) => return close_log::closed(peer, &limit),
-        }
+    let accepted = if is_used_by_nodes {
+        node_connections::accept(shard, id, &socket).await
+    } else {
+        client_limits::wait_and_count(shard, id).await
     };
+    if let Err(refusal) = accepted {
+        return close_log::closed(peer, &refusal);
+    }
+    let target = shard.clients.counts.choose_shard();
     ProcessMetric::AcceptorBlockedMicros.add(clock::monotonic().saturating_sub(now).as_micros());
     if target == shard.index {
         connection::open(shard, socket, peer, listener);
@@ -277,14 +269,8 @@ fn is_closed_by_peer(stream: &TcpStream) -> bool {
 
 /// A connection that may be another node's is never refused.
 fn lacks_memory_for(shard: &Shard, peer: SocketAddr, listener: usize) -> bool {
-    let listener = &shard.settings.listeners[listener];
-    let has_followers = || {
-        listener.endpoint.name == shard.settings.replication.listener
-            && shard.image().brokers.len() > 1
-    };
     memory::pressure() == Pressure::Critical
-        && !listener.controller
-        && !has_followers()
+        && !node_connections::is_used_by_nodes(shard, listener)
         && shard.clients.counts.of_address(peer.ip()) >= CRITICAL_PER_ADDRESS_MAX
 }
 

@@ -46,6 +46,8 @@ pub(crate) struct Classifier {
     is_client: Cell<bool>,
     /// A follower looks up offsets only after a fetch. A consumer begins with a lookup, which may wait for the remote tier.
     has_fetched: Cell<bool>,
+    /// Its requests have shown whether the limits on the connections of clients apply to it.
+    is_identified: Cell<bool>,
 }
 
 impl Classifier {
@@ -54,6 +56,7 @@ impl Classifier {
             listener,
             is_client: Cell::new(false),
             has_fetched: Cell::new(false),
+            is_identified: Cell::new(false),
         }
     }
 
@@ -88,6 +91,14 @@ impl Classifier {
     /// The body of a request has shown that the peer is no follower.
     pub(crate) fn note_client(&self) {
         self.is_client.set(true);
+    }
+
+    pub(crate) fn is_identified(&self) -> bool {
+        self.is_identified.get()
+    }
+
+    pub(super) fn note_identified(&self) {
+        self.is_identified.set(true);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Connection counts by shard, listener and IP address, with which the acceptor balances and limits connections.
 //!
 //! Only the instance on shard 0, the acceptor, is used. It counts new connections, and the other shards notify it
-//! of closed ones. Pure but for name lookups, its log lines and the wait for a free connection.
+//! of closed ones. Those of other nodes count only for their shard. Pure but for name lookups, its log lines and the wait for a free connection.
 
 use std::cell::RefCell;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -95,7 +95,7 @@ impl Counts {
         let listener_limit = self.limits.listeners[listener];
         self.by_listener[listener] < listener_limit.connections_max
             && (listener_limit.is_for_nodes
-                || self.by_shard.iter().sum::<usize>() < self.limits.total)
+                || self.by_listener.iter().sum::<usize>() < self.limits.total)
     }
 
     fn wake_waiting(&mut self) {
@@ -126,6 +126,11 @@ impl ConnectionCounts {
         self.0.borrow().limits.clone()
     }
 
+    /// See [`ConnectionLimits::blocks`].
+    pub(crate) fn blocks(&self, address: IpAddr) -> bool {
+        self.0.borrow().limits.blocks(address)
+    }
+
     pub(crate) fn of_address(&self, address: IpAddr) -> usize {
         let by_address = &self.0.borrow().by_address;
         by_address.get(&address).copied().unwrap_or(0)
@@ -145,36 +150,68 @@ impl ConnectionCounts {
             if counts.has_room(listener) {
                 return Poll::Ready(());
             }
-            counts.waiting.push(context.waker().clone());
+            let waker = context.waker();
+            if !counts.waiting.iter().any(|known| known.will_wake(waker)) {
+                counts.waiting.push(waker.clone());
+            }
             Poll::Pending
         })
         .await;
     }
 
-    /// Counts a new connection from `address`, and returns the shard that is to serve it.
-    ///
     /// # Errors
-    /// The broker, the listener or the address is at its limit.
-    pub(crate) fn admit(&self, address: IpAddr, listener: usize) -> Result<usize, LimitReached> {
+    /// The address is at its limit.
+    pub(crate) fn check_address(&self, address: IpAddr) -> Result<(), LimitReached> {
         let address = address.to_canonical();
-        let counts = &mut *self.0.borrow_mut();
-        if !counts.has_room(listener) {
-            return Err(LimitReached::Total);
-        }
-        let held = counts.by_address.get(&address).copied().unwrap_or(0);
-        if held >= counts.limits.of(address) {
+        if self.of_address(address) >= self.0.borrow().limits.of(address) {
             return Err(LimitReached::Address);
         }
-        counts.by_address.insert(address, held + 1);
-        let fewest = counts
-            .by_shard
-            .iter()
-            .enumerate()
-            .min_by_key(|(_, count)| **count);
-        let shard = fewest.map_or(0, |(shard, _)| shard);
-        counts.by_shard[shard] += 1;
+        Ok(())
+    }
+
+    /// # Errors
+    /// The broker, the listener or the address is at its limit.
+    pub(crate) fn check(&self, address: IpAddr, listener: usize) -> Result<(), LimitReached> {
+        if !self.0.borrow().has_room(listener) {
+            return Err(LimitReached::Total);
+        }
+        self.check_address(address)
+    }
+
+    /// Counts a connection from `address` toward the limits.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub(crate) fn count(&self, address: IpAddr, listener: usize) -> Result<(), LimitReached> {
+        self.check(address, listener)?;
+        let counts = &mut *self.0.borrow_mut();
+        *counts.by_address.entry(address.to_canonical()).or_default() += 1;
         counts.by_listener[listener] += 1;
-        Ok(shard)
+        Ok(())
+    }
+
+    /// Reverses [`Self::count`].
+    pub(crate) fn uncount(&self, address: IpAddr, listener: usize) {
+        let address = address.to_canonical();
+        let counts = &mut *self.0.borrow_mut();
+        let held = counts.by_address.get(&address).copied().unwrap_or(0);
+        assert!(held > 0, "the connection was counted");
+        counts.by_listener[listener] -= 1;
+        if held == 1 {
+            counts.by_address.remove(&address);
+        } else {
+            counts.by_address.insert(address, held - 1);
+        }
+        counts.wake_waiting();
+    }
+
+    /// Gives a new connection to the shard that has the fewest, and returns that shard.
+    pub(crate) fn choose_shard(&self) -> usize {
+        let by_shard = &mut self.0.borrow_mut().by_shard;
+        let fewest = by_shard.iter().enumerate().min_by_key(|(_, count)| **count);
+        let shard = fewest.map_or(0, |(shard, _)| shard);
+        by_shard[shard] += 1;
+        shard
     }
 
     /// Records that a connection moves to another shard.
@@ -186,22 +223,10 @@ impl ConnectionCounts {
     }
 
     /// Records that a connection of `shard` has closed.
-    pub(crate) fn release(&self, shard: usize, address: IpAddr, listener: usize) {
-        let address = address.to_canonical();
-        let counts = &mut *self.0.borrow_mut();
-        let held = counts.by_address.get(&address).copied().unwrap_or(0);
-        assert!(
-            held > 0 && counts.by_shard[shard] > 0,
-            "every release follows an admission"
-        );
-        counts.by_shard[shard] -= 1;
-        counts.by_listener[listener] -= 1;
-        if held == 1 {
-            counts.by_address.remove(&address);
-        } else {
-            counts.by_address.insert(address, held - 1);
-        }
-        counts.wake_waiting();
+    pub(crate) fn leave(&self, shard: usize) {
+        let by_shard = &mut self.0.borrow_mut().by_shard;
+        assert!(by_shard[shard] > 0, "the shard was given the connection");
+        by_shard[shard] -= 1;
     }
 }
 
@@ -211,6 +236,18 @@ mod tests {
 
     const A: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
     const B: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
+
+    /// The steps of the acceptor for the connection of a client.
+    impl ConnectionCounts {
+        fn admit(&self, address: IpAddr, listener: usize) -> Result<usize, LimitReached> {
+            self.count(address, listener).map(|()| self.choose_shard())
+        }
+
+        fn release(&self, shard: usize, address: IpAddr, listener: usize) {
+            self.leave(shard);
+            self.uncount(address, listener);
+        }
+    }
 
     fn limits(total: usize, per_address: usize, overrides: &[(IpAddr, usize)]) -> ConnectionLimits {
         ConnectionLimits {
@@ -259,6 +296,14 @@ mod tests {
             Ok(0),
             "the shard with the fewest is next"
         );
+    }
+
+    #[test]
+    fn an_uncounted_connection_is_balanced_but_not_limited() {
+        let counts = ConnectionCounts::new(2, limits(1, 1, &[]));
+        assert_eq!(counts.admit(A, 0), Ok(0));
+        counts.uncount(A, 0);
+        assert_eq!(counts.admit(A, 0), Ok(1));
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub(crate) mod topic_creation;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -70,6 +70,8 @@ use crate::maintenance::tombstones::Tombstones;
 use crate::metrics::meters::Meters;
 use crate::metrics::partition_changes;
 use crate::net::clients::Clients;
+use crate::net::node_connections;
+use crate::net::uncounted::ConnectionId;
 use crate::partition::config::{is_internal, log_config};
 use crate::partition::table::PartitionTable;
 use crate::replication::{self, Replication};
@@ -328,13 +330,10 @@ impl Shard {
     }
 
     /// Notifies the acceptor that a connection of this shard has closed.
-    pub(crate) fn release_connection(self: &Rc<Self>, address: IpAddr, listener: usize) {
+    pub(crate) fn release_connection(self: &Rc<Self>, peer: SocketAddr, listener: usize) {
         let (shard, served_by) = (Rc::clone(self), self.index);
         let release = move |acceptor: Rc<Self>| {
-            acceptor
-                .clients
-                .counts
-                .release(served_by, address, listener);
+            node_connections::release(&acceptor, served_by, ConnectionId { listener, peer });
             std::future::ready(())
         };
         runtime::tasks::spawn(async move { shard.call(ACCEPTOR, release).await }).detach();

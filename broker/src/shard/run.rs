@@ -335,6 +335,7 @@ async fn sweep(shard: Rc<Shard>) {
         close_log::log_suppressed();
         audit::log_suppressed();
         let now = clock::monotonic();
+        shard.clients.nodes.close_expired_candidates(now);
         let memory_is_stuck = shard.clients.is_request_memory_stuck();
         let mut any = false;
         for (_, connection) in shard.clients.connections.borrow().iter() {
