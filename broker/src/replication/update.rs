@@ -363,7 +363,8 @@ impl Update {
             let is_synced = log.synced_offset() >= self.after.end_offset && !log.has_failed();
             ensure!(is_synced || log.sync().await, AppendError::StorageFailed);
         } else if log.config().is_relaxed {
-            log.store().wait_for_backlog().await;
+            // Nothing else slows the fetcher of a relaxed log down to its disk.
+            log.store().admit(0).await?;
         }
         let _lowered = match self.lowest_end() {
             Some(offset) => Some(Box::pin(high_watermarks::lower(shard, log, offset)).await),

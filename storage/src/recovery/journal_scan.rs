@@ -42,12 +42,8 @@ impl ScannedCommit {
 pub(super) struct JournalScan {
     ring: Ring,
     pool: ExtentPool,
-    path: PathBuf,
-    file: File,
-    superblock: Superblock,
-    /// Where the next commit should be, and its sequence.
-    position: u64,
-    sequence: u64,
+    /// As far as it has been read.
+    pub(super) journal: ScannedJournal,
     /// The region offset and the bytes of the last read.
     window: (u64, ExtentSlice),
     /// The region offsets of the commits so far: one range for each lap.
@@ -60,10 +56,7 @@ impl JournalScan {
         pool: &ExtentPool,
         path: &Path,
     ) -> Result<Self, RecoveryError> {
-        let io = |source| RecoveryError::Io {
-            path: path.to_owned(),
-            source,
-        };
+        let io = RecoveryError::io(path);
         let file = open_direct(ring, path).await.map_err(io)?;
         let superblock = read_superblock(ring, pool, &file).await.map_err(io)?;
         let superblock = superblock.map_err(|source| RecoveryError::Format {
@@ -73,38 +66,39 @@ impl JournalScan {
         Ok(Self {
             ring: ring.clone(),
             pool: pool.clone(),
-            path: path.to_owned(),
-            file,
-            superblock,
-            position: superblock.live_start,
-            sequence: superblock.next_sequence,
+            journal: ScannedJournal {
+                path: path.to_owned(),
+                is_in_backup: ring.has_other_name(&file),
+                file,
+                superblock,
+                position: superblock.live_start,
+                sequence: superblock.next_sequence,
+            },
             scanned: Vec::new(),
             window: (0, pool.allocate(0).freeze()),
         })
     }
 
-    /// Sequence of the next commit.
-    pub(super) fn sequence(&self) -> u64 {
-        self.sequence
-    }
-
     /// Whether the writer acknowledged before syncing, so that the entries' durable offsets cannot
     /// be trusted.
     pub(super) fn is_relaxed(&self) -> bool {
-        self.superblock.relaxed
+        self.journal.superblock.relaxed
     }
 
     /// The next commit; `None` at the end of the live region.
     pub(super) async fn next(&mut self) -> Result<Option<ScannedCommit>, RecoveryError> {
-        let region = self.superblock.region_bytes;
-        let lap_end = (self.position + 1).next_multiple_of(region);
-        for position in [self.position, lap_end] {
-            if position - self.superblock.live_start >= region {
+        let region = self.journal.superblock.region_bytes;
+        let lap_end = (self.journal.position + 1).next_multiple_of(region);
+        for position in [self.journal.position, lap_end] {
+            if position - self.journal.superblock.live_start >= region {
                 continue;
             }
-            if let Some(commit) = self.commit_at(position % region, self.sequence).await? {
-                self.position = position + commit.header.padded_bytes();
-                self.sequence += 1;
+            if let Some(commit) = self
+                .commit_at(position % region, self.journal.sequence)
+                .await?
+            {
+                self.journal.position = position + commit.header.padded_bytes();
+                self.journal.sequence += 1;
                 let offsets = position % region..position % region + commit.header.padded_bytes();
                 match self.scanned.last_mut() {
                     Some(lap) if lap.end == offsets.start => lap.end = offsets.end,
@@ -119,17 +113,12 @@ impl JournalScan {
     /// Checks that no later commit confirms the first missing one. Commits that were in flight with it may be valid, and
     /// were not acknowledged.
     pub(super) async fn check_end(&mut self) -> Result<(), RecoveryError> {
-        if self.superblock.relaxed {
+        if self.journal.superblock.relaxed {
             // Commits were not synced one by one: any of the last may be missing.
             return Ok(());
         }
-        let file_bytes = self
-            .ring
-            .file_len(&self.file)
-            .map_err(|source| RecoveryError::Io {
-                path: self.path.clone(),
-                source,
-            })?;
+        let file_bytes = self.ring.file_len(&self.journal.file);
+        let file_bytes = file_bytes.map_err(RecoveryError::io(&self.journal.path))?;
         // The file may be shorter than its region.
         for page in 0..file_bytes.saturating_sub(SUPERBLOCKS_BYTES) / PAGE_BYTES {
             let region_offset = page * PAGE_BYTES;
@@ -139,32 +128,20 @@ impl JournalScan {
             let Some(header) = self.header_at(region_offset).await? else {
                 continue;
             };
-            if header.confirms(self.sequence)
+            if header.confirms(self.journal.sequence)
                 && self
                     .commit_at(region_offset, header.sequence)
                     .await?
                     .is_some()
             {
                 return Err(RecoveryError::CorruptJournal {
-                    path: self.path.clone(),
-                    sequence: self.sequence,
+                    path: self.journal.path.clone(),
+                    sequence: self.journal.sequence,
                     later: header.sequence,
                 });
             }
         }
         Ok(())
-    }
-
-    /// Ends the scan, and frees its memory.
-    pub(super) fn into_scanned(self) -> ScannedJournal {
-        ScannedJournal {
-            is_in_backup: self.ring.has_other_name(&self.file),
-            path: self.path,
-            file: self.file,
-            superblock: self.superblock,
-            position: self.position,
-            sequence: self.sequence,
-        }
     }
 
     /// Reads the commit at region offset `region_offset`, if it is valid and has this sequence.
@@ -176,7 +153,7 @@ impl JournalScan {
         let Some(header) = self.header_at(region_offset).await? else {
             return Ok(None);
         };
-        let inside = region_offset + header.padded_bytes() <= self.superblock.region_bytes;
+        let inside = region_offset + header.padded_bytes() <= self.journal.superblock.region_bytes;
         if header.sequence != sequence || !inside {
             return Ok(None);
         }
@@ -191,14 +168,17 @@ impl JournalScan {
         region_offset: u64,
     ) -> Result<Option<CommitHeader>, RecoveryError> {
         let page = self.at(region_offset, PAGE_BYTES).await?;
-        Ok(CommitHeader::parse(&page, self.superblock.incarnation))
+        Ok(CommitHeader::parse(
+            &page,
+            self.journal.superblock.incarnation,
+        ))
     }
 
     /// Reads bytes of the region, with readahead.
     async fn at(&mut self, region_offset: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
         let (start, window) = &self.window;
         if region_offset < *start || region_offset + bytes > start + window.len() as u64 {
-            let ahead = WINDOW_BYTES.min(self.superblock.region_bytes - region_offset);
+            let ahead = WINDOW_BYTES.min(self.journal.superblock.region_bytes - region_offset);
             self.window = (
                 region_offset,
                 self.read(region_offset, bytes.max(ahead)).await?,
@@ -216,17 +196,20 @@ impl JournalScan {
         let block = self.pool.allocate(bytes);
         let read = self
             .ring
-            .read_at(&self.file, block, bytes, SUPERBLOCKS_BYTES + region_offset)
+            .read_at(
+                &self.journal.file,
+                block,
+                bytes,
+                SUPERBLOCKS_BYTES + region_offset,
+            )
             .await;
-        let read = read.map_err(|source| RecoveryError::Io {
-            path: self.path.clone(),
-            source,
-        })?;
-        Ok(read.freeze())
+        Ok(read
+            .map_err(RecoveryError::io(&self.journal.path))?
+            .freeze())
     }
 }
 
-/// A journal that has been read to its end.
+/// A journal, and how far it has been read.
 #[derive(Debug)]
 pub(super) struct ScannedJournal {
     pub(super) path: PathBuf,
@@ -253,9 +236,6 @@ impl ScannedJournal {
             ..self.superblock
         };
         let written = put_superblock(ring, pool, &self.file, &next).await;
-        written.map_err(|source| RecoveryError::Io {
-            path: self.path.clone(),
-            source,
-        })
+        written.map_err(RecoveryError::io(&self.path))
     }
 }

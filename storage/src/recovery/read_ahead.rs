@@ -83,5 +83,5 @@ async fn scan(
         }
     }
     scan.check_end().await?;
-    Ok(scan.into_scanned())
+    Ok(scan.journal)
 }

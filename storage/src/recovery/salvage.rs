@@ -76,8 +76,8 @@ pub(crate) async fn copy(
     let io = RecoveryError::io(to);
     let mut scan = JournalScan::open(ring, pool, journal).await?;
     let mut copy = Copy::create(ring, pool, to).await.map_err(io)?;
-    while scan.sequence() < before {
-        let sequence = scan.sequence();
+    while scan.journal.sequence < before {
+        let sequence = scan.journal.sequence;
         let Some(commit) = scan.next().await? else {
             return Err(RecoveryError::CorruptJournal {
                 path: journal.to_owned(),

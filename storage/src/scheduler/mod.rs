@@ -42,6 +42,7 @@ use self::atomics::{AtomicRate, CoveredTime, Minimum};
 use self::background::BackgroundRate;
 use self::in_flight::InFlight;
 use self::operation_limit::OperationLimit;
+use self::overlap::Overlap;
 use self::policy::{Policy, Rates, Resource, Window};
 use self::queue_limit::{Interval, QueueLimit};
 
@@ -104,6 +105,7 @@ pub struct DiskScheduler {
 #[derive(Debug, Default)]
 struct Rules {
     queue_limit: QueueLimit,
+    overlap: Overlap,
     policy: Policy,
     background: BackgroundRate,
     window_begin: Duration,
@@ -115,6 +117,7 @@ struct IntervalCounters {
     begin_nanos: AtomicU64,
     fast_commit_nanos: AtomicU64,
     slow_commit_nanos: AtomicU64,
+    overlapping_commits: AtomicU64,
     fastest_commit: Minimum,
 }
 
@@ -141,6 +144,7 @@ struct Findings {
     /// By [`Resource`]: the total length of the saturated windows.
     shortage_nanos: [AtomicU64; 2],
     is_scarce: AtomicBool,
+    may_overlap: AtomicBool,
     direct_share: AtomicRate,
     background_rate: AtomicRate,
 }
@@ -210,13 +214,21 @@ impl DiskScheduler {
     }
 
     /// How long after a commit its store may begin the next one, or `None` if only after its end.
-    pub(crate) fn commit_spacing(&self, last_latency: Duration, now: Duration) -> Option<Duration> {
-        if let Some(eighths) = self.draw(now, 5) {
-            return (eighths < 4).then(|| last_latency.mul_f64(eighths as f64 / 8.0));
-        }
-        let spacing = overlap::spacing(self.idle_latency(), last_latency)?;
-        let has_spare_operations = !self.is_scarce() && self.operations.is_unused(now);
-        has_spare_operations.then_some(spacing)
+    pub(crate) fn commit_spacing(&self, now: Duration) -> Option<Duration> {
+        let has_spare_operations = || {
+            self.found.may_overlap.load(Relaxed)
+                && !self.is_scarce()
+                && self.operations.is_unused(now)
+        };
+        let may_overlap = match self.draw(now, 4) {
+            Some(random) => random > 0,
+            None => self.has_latency() && has_spare_operations(),
+        };
+        may_overlap.then(|| self.idle_latency() / COMMITS_IN_FLIGHT_MAX)
+    }
+
+    pub(crate) fn note_overlapping_commit(&self) {
+        self.interval.overlapping_commits.fetch_add(1, Relaxed);
     }
 
     /// Whether the disk has been saturated in the last seconds, or would be without direct writes.
@@ -348,19 +360,24 @@ impl DiskScheduler {
         let bytes = completed - std::mem::replace(&mut rules.completed_bytes_before, completed);
         let take_time = |nanos: &AtomicU64| Duration::from_nanos(nanos.swap(0, Relaxed));
         let limit = &mut rules.queue_limit;
-        limit.update(Interval {
+        let interval = Interval {
             bytes_per_second: bytes as f64 / time.as_secs_f64(),
             was_used: self.in_flight.take_was_used(),
             fast_time: take_time(&self.interval.fast_commit_nanos),
             slow_time: take_time(&self.interval.slow_commit_nanos),
             fastest_commit: (self.interval.fastest_commit.take()).map(Duration::from_nanos),
-        });
+            overlapping_commits: self.interval.overlapping_commits.swap(0, Relaxed),
+        };
+        limit.update(interval);
         (self.found.fast_latency_nanos).store(nanos(limit.fast_latency()), Relaxed);
         let random_latency = self
             .draw(time, 4)
             .map(|count| overlap::LATENCY_MIN.mul_f64(count as f64));
         let idle_latency = random_latency.or(limit.idle_latency).unwrap_or_default();
         (self.found.idle_latency_nanos).store(nanos(idle_latency), Relaxed);
+        self.found
+            .may_overlap
+            .store(rules.overlap.update(interval, idle_latency), Relaxed);
         self.in_flight.set_limit(limit.bytes());
     }
 

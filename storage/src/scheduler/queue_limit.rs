@@ -34,6 +34,8 @@ pub(super) struct Interval {
     pub(super) fast_time: Duration,
     pub(super) slow_time: Duration,
     pub(super) fastest_commit: Option<Duration>,
+    /// The commits that began while their store had another in flight.
+    pub(super) overlapping_commits: u64,
 }
 
 #[derive(Debug)]
@@ -106,7 +108,8 @@ impl QueueLimit {
             return;
         };
         let idle = self.idle_latency.unwrap_or(fastest);
-        let is_queue_short = self.is_at_minimum || !interval.was_used;
+        let is_queue_short =
+            interval.overlapping_commits == 0 && (self.is_at_minimum || !interval.was_used);
         let growth = if is_queue_short { LATENCY_GROWTH } else { 1.0 };
         self.idle_latency = Some(fastest.min(idle.mul_f64(growth)));
     }

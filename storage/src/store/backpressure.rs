@@ -65,13 +65,6 @@ impl Store {
         Ok(())
     }
 
-    /// Waits until the bytes that were appended so far are within the limit, or the store has failed.
-    pub async fn wait_for_backlog(&self) {
-        let ticket = self.backlog.ticket();
-        let is_over = || self.backlog.is_due(ticket) || self.failed.get();
-        self.events.room.until(is_over).await;
-    }
-
     /// The appended bytes that are neither part of a journal commit nor written to a segment.
     pub fn unwritten_bytes(&self) -> usize {
         to_usize(self.backlog.bytes())

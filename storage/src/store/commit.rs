@@ -91,8 +91,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
         };
         let permit = store.writes.commit_turn(gathered.commit.bytes).await;
         let now = clock::latest();
-        let last_latency = store.writes.last_commit_latency.get();
-        if let Some(spacing) = store.scheduler().commit_spacing(last_latency, now) {
+        if let Some(spacing) = store.scheduler().commit_spacing(now) {
             next_begin = now + spacing;
             tasks::spawn(async move { store.commit(gathered, permit).await }).detach();
         } else {
@@ -166,6 +165,7 @@ impl Store {
             fewer_in_flight(COMMITS_IN_FLIGHT_MAX).await;
             tasks::sleep_until(begin).await;
             tasks::idle().await;
+            self.scheduler().note_overlapping_commit();
         };
         future::or(fewer_in_flight(1), may_overlap).await;
     }
@@ -176,7 +176,7 @@ impl Store {
         }
         tasks::turn_end().await;
         if !self.is_commit_due() {
-            let waits_until = self.pending.pace.borrow().waits_until();
+            let waits_until = self.pending.pace.borrow().waits_until;
             let enough = self.events.commit.until(|| self.is_commit_due());
             let more = future::or(enough, tasks::idle());
             // on a timeout, commit what is pending
@@ -187,7 +187,7 @@ impl Store {
 
     /// Lets the appends grow until the store's earlier writes have begun, unless a small one is pending.
     async fn wait_for_disk(&self) {
-        let is_due = || self.writes.is_urgent() || !self.pending.pace.borrow().waits_for_disk();
+        let is_due = || self.writes.is_urgent() || self.pending.pace.borrow().has_small;
         if is_due() {
             return;
         }

@@ -23,23 +23,18 @@ const WAIT_MAX: Duration = Duration::from_millis(2);
 pub(super) struct Pace {
     /// Appends that no commit has taken.
     pending: usize,
-    /// One of them is so small that it does not wait for a busy disk.
-    has_small: bool,
+    /// One of them is so small that it does not wait for a busy disk. Others would only queue their writes behind the rest.
+    pub(super) has_small: bool,
     /// Commit as soon as this many appends are pending.
     expected: usize,
     /// After this time commit whatever is pending.
-    waits_until: Duration,
+    pub(super) waits_until: Duration,
 }
 
 impl Pace {
     pub(super) fn appended(&mut self, bytes: u64) {
         self.pending += 1;
         self.has_small |= bytes < MEDIUM_BYTES_MIN;
-    }
-
-    /// Whether the commit waits for a busy disk. It would only queue direct writes or large commits behind the others.
-    pub(super) fn waits_for_disk(&self) -> bool {
-        !self.has_small
     }
 
     /// Gives up on the appends that were expected.
@@ -68,10 +63,6 @@ impl Pace {
     pub(super) fn is_enough(&self, pending_bytes: u64) -> bool {
         self.pending >= self.expected || is_large_enough(pending_bytes)
     }
-
-    pub(super) fn waits_until(&self) -> Duration {
-        self.waits_until
-    }
 }
 
 /// Whether the commit begins now, without the appends that the rest of the turn would bring.
@@ -95,7 +86,7 @@ mod tests {
     #[test]
     fn a_commit_waits_for_as_many_appends_as_the_last_one_acknowledged() {
         let mut pace = after(20, 5);
-        assert_eq!(pace.waits_until(), Duration::from_millis(1_002));
+        assert_eq!(pace.waits_until, Duration::from_millis(1_002));
         for _ in 0..20 {
             assert!(!pace.is_enough(4_096));
             pace.appended(1);

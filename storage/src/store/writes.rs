@@ -34,7 +34,6 @@ pub(crate) struct Writes {
     commit_waiter: Arc<Waiter>,
     pub(super) counts: RefCell<WriteCounts>,
     pub(super) commit_times: RefCell<DurationHistogram>,
-    pub(super) last_commit_latency: Cell<Duration>,
     /// The end of the last wait for the budget, so that overlapping waits are counted once.
     budget_waited_until: Cell<Duration>,
     /// The number of [`Urgent`] guards.
@@ -67,7 +66,6 @@ impl Writes {
             commit_waiter: scheduler.in_flight.add_waiter(),
             counts: RefCell::default(),
             commit_times: RefCell::default(),
-            last_commit_latency: Cell::default(),
             budget_waited_until: Cell::default(),
             urgent: Cell::new(0),
         })
@@ -190,7 +188,6 @@ impl Writes {
         let is_commit = purpose == Purpose::Journal;
         if is_commit {
             self.commit_times.borrow_mut().record(end - begin);
-            self.last_commit_latency.set(end - begin);
         }
         self.counts.borrow_mut().add(purpose, bytes, end - begin);
         self.scheduler.completed(Completion {
