@@ -39,10 +39,13 @@ def long_link(round_trip_seconds: float) -> Iterator[None]:
                 process.kill()
 
 
-def replicate_over_link(node: Node) -> None:
-    """Before the node starts. Other brokers then reach it over the link, and clients and controllers directly."""
+def replicate_over_link(node: Node, proxy_port: int | None = None) -> None:
+    """Before the node starts. Other brokers then reach it over the link, and clients and controllers directly.
+
+    With `proxy_port`, the brokers connect to that port instead of the one of `REPLICATION_LISTENER`."""
     node.host = NEAR
     client_listener = next(iter(node.listeners))
     port = node.add_listener(REPLICATION_LISTENER, "PLAINTEXT")
     node.settings["inter.broker.listener.name"] = REPLICATION_LISTENER
-    node.settings["advertised.listeners"] = f"{client_listener}://{node.address},{REPLICATION_LISTENER}://{FAR}:{port}"
+    for_brokers = f"{REPLICATION_LISTENER}://{FAR}:{proxy_port or port}"
+    node.settings["advertised.listeners"] = f"{client_listener}://{node.address},{for_brokers}"

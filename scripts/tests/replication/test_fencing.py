@@ -1,13 +1,11 @@
 """Broker epochs, clean shutdowns, registrations, and the detection of dead brokers."""
 
-import contextlib
 import shutil
-import socket
-import threading
 
 import error_lines
 from harness import Admin, kcat, wait_until
 from harness.connection import HOST
+from harness.tcp_proxy import proxy
 from tests.replication.clusters import (
     CONTROLLER_ID,
     MIN_ISR_2,
@@ -122,47 +120,6 @@ def test_two_rolling_restarts_change_the_inter_broker_listener(cluster):
         node.settings["inter.broker.listener.name"] = "NEW"
         start(node)
     cluster.admin.wait_for_isr("t", {1, 2, 3})
-
-
-@contextlib.contextmanager
-def proxy(port, target_port):
-    """Forwards TCP connections inside the block, and closes all of them at its end."""
-    listener = socket.create_server((HOST, port))
-    connections = []
-
-    def copy(source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-            sink.shutdown(socket.SHUT_RDWR)
-
-    def accept():
-        with contextlib.suppress(OSError):
-            while True:
-                client, _ = listener.accept()
-                try:
-                    server = socket.create_connection((HOST, target_port))
-                except OSError:
-                    client.close()
-                    continue
-                connections.extend((client, server))
-                for pair in (client, server), (server, client):
-                    threading.Thread(target=copy, args=pair, daemon=True).start()
-
-    def close(each):
-        with contextlib.suppress(OSError):
-            each.shutdown(socket.SHUT_RDWR)
-        each.close()
-
-    acceptor = threading.Thread(target=accept, daemon=True)
-    acceptor.start()
-    try:
-        yield
-    finally:
-        close(listener)
-        acceptor.join()
-        for connection in connections:
-            close(connection)
 
 
 def test_fast_failure_detection_fences_only_a_dead_broker_that_can_be_spared(cluster):
