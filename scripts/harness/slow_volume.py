@@ -6,6 +6,7 @@ import dataclasses
 import math
 import mmap
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +17,7 @@ import pytest
 from harness.c_programs import compiled
 from harness.commands import run
 from harness.disk import Disk, mounted_image
+from pausing import pause
 
 UNMOUNT_SECONDS = 10
 
@@ -61,7 +63,7 @@ class MountedVolume:
         self._control = _Control.from_buffer(mmap.mmap(shared_memory, 0))
         self.set_limits(SlowVolume())
         fuse = directory.with_suffix(".fuse")
-        cleanup.enter_context(_serving(fuse, volume.size, shared_memory))
+        self._server_pid = cleanup.enter_context(_serving(fuse, volume.size, shared_memory))
         try:
             self.device = cleanup.enter_context(mounted_image(fuse / "volume", directory, volume.file_system))
         finally:
@@ -79,12 +81,22 @@ class MountedVolume:
         self._control.delayed_share = limits.delayed_share
         self._control.delay_seconds_max = limits.delay_seconds_max
 
+    @contextlib.contextmanager
+    def stopped(self) -> Iterator[None]:
+        """No read or write completes inside the block. A process that waits for one cannot exit meanwhile."""
+        try:
+            pause(self._server_pid)
+            yield
+        finally:
+            os.kill(self._server_pid, signal.SIGCONT)
+
     def written(self) -> Written:
         return Written(self._control.written_operations, self._control.written_bytes)
 
 
 @contextlib.contextmanager
-def _serving(mount_point: Path, size: int, shared_memory: int) -> Iterator[None]:
+def _serving(mount_point: Path, size: int, shared_memory: int) -> Iterator[int]:
+    """Yields the id of the server's process."""
     if os.geteuid() != 0 or not os.path.exists("/dev/fuse"):
         pytest.skip("a slow volume needs root and /dev/fuse")
     mount_point.mkdir()
@@ -101,7 +113,7 @@ def _serving(mount_point: Path, size: int, shared_memory: int) -> Iterator[None]
             if (line := server.stdout.readline().strip()) != "mounted":
                 run("umount", "--lazy", mount_point, status=None)
                 pytest.skip(f"cannot mount a FUSE file system: {line}")
-            yield
+            yield server.pid
         finally:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 server.wait(UNMOUNT_SECONDS)
