@@ -6,18 +6,34 @@ import argparse
 import dataclasses
 import os
 import sys
+from collections.abc import Collection
 from pathlib import Path
 
 import paths
-from benchmarks.volumes import section
+from benchmarks.volumes import run, runner, section
 from benchmarks.volumes.figures import STEADY_SECONDS
 from benchmarks.volumes.rows import FILE_SYSTEMS, ROWS
-from benchmarks.volumes.run import Run
 
 
 def parse_arguments(options: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser("scripts/benchmark volume-rows", description=__doc__)
-    parser.add_argument("rows", nargs="+", choices=ROWS, metavar="ROW", help=", ".join(ROWS))
+    arguments = parse_row_arguments(parser, ROWS, options)
+    if arguments.seconds and arguments.seconds < STEADY_SECONDS:
+        if any(ROWS[name].changed_volume for name in arguments.rows):
+            parser.error(f"--seconds must be at least {STEADY_SECONDS}")
+    return arguments
+
+
+def measure(arguments: argparse.Namespace) -> None:
+    for name in arguments.rows:
+        [file_system] = section.file_systems_of(ROWS[name], [arguments.file_system])
+        measure_row(name, run.measure, ROWS[name], file_system, arguments)
+
+
+def parse_row_arguments(
+    parser: argparse.ArgumentParser, rows: Collection[str], options: list[str]
+) -> argparse.Namespace:
+    parser.add_argument("rows", nargs="+", choices=rows, metavar="ROW", help=", ".join(rows))
     parser.add_argument("--file-system", choices=FILE_SYSTEMS, default=FILE_SYSTEMS[0])
     parser.add_argument("--runs", type=int, default=1)
     parser.add_argument("--other", type=Path, metavar="BINARY", help="alternate with this build, and print the ratios")
@@ -35,20 +51,23 @@ def parse_arguments(options: list[str]) -> argparse.Namespace:
         parser.error("--set needs NAME=VALUE")
     if arguments.warm_up is not None and arguments.warm_up < 1:
         parser.error("--warm-up must be at least 1")
-    seconds_min = STEADY_SECONDS if any(ROWS[name].changed_volume for name in arguments.rows) else 1
-    if arguments.seconds is not None and arguments.seconds < seconds_min:
-        parser.error(f"--seconds must be at least {seconds_min}")
+    if arguments.seconds is not None and arguments.seconds < 1:
+        parser.error("--seconds must be at least 1")
     return arguments
 
 
-def measure(arguments: argparse.Namespace) -> None:
+def measure_row(
+    name: str,
+    measure_run: runner.Measure[runner.RowType],
+    row: runner.RowType,
+    file_system: str,
+    arguments: argparse.Namespace,
+) -> None:
     settings = dict(setting.split("=", 1) for setting in arguments.set)
-    for name in arguments.rows:
-        row = ROWS[name]
-        warm_up_seconds = arguments.warm_up or row.warm_up_seconds
-        row = dataclasses.replace(row, warm_up_seconds=warm_up_seconds, seconds=arguments.seconds or row.seconds)
-        [file_system] = section.file_systems_of(row, [arguments.file_system])
-        try:
-            section.repeat(name, Run(row, file_system, paths.MILLRACE, settings), arguments.runs, arguments.other)
-        except RuntimeError as error:
-            sys.exit(f"{name}: {error}")
+    warm_up_seconds = arguments.warm_up or row.warm_up_seconds
+    row = dataclasses.replace(row, warm_up_seconds=warm_up_seconds, seconds=arguments.seconds or row.seconds)
+    own_run = runner.Run(row, file_system, paths.MILLRACE, settings)
+    try:
+        runner.repeat(name, measure_run, own_run, arguments.runs, arguments.other)
+    except RuntimeError as error:
+        sys.exit(f"{name}: {error}")

@@ -5,15 +5,13 @@ import os
 import statistics
 
 from benchmarks.volumes.rows import COMMIT, RATE, SETTLING, SHARE, Row
-from benchmarks.volumes.samples import PURPOSES, BrokerSample, CoreSample
+from benchmarks.volumes.samples import PURPOSES, BrokerSample, CoreSample, Samples
 from harness import Fields
 
 # The cores were the limit if all of them together, or one thread, were busy for this share of the time.
 BUSY_SHARE_MAX = 0.85
 SETTLED_SHARE, STEADY_SECONDS, WINDOW_SECONDS = 0.9, 8, 2
 BYTES_PER_BYTE = "bytes per byte"
-# A sample of each broker.
-Samples = list[BrokerSample]
 
 
 def produced_bytes_per_second(before: Samples, after: Samples) -> float:
@@ -25,17 +23,24 @@ def of_load(row: Row, series: list[Samples]) -> Fields:
     """The series has an entry for each second. After a change of the limits, the figures are those of its end."""
     before, after = series[-1 - STEADY_SECONDS if row.changed_volume else 0], series[-1]
     rate = produced_bytes_per_second(before, after)
-    assert rate, "no record was produced"
-    brokers = [_of_broker(first, last, rate) for first, last in zip(before, after, strict=True)]
+    brokers = of_brokers(before, after)
     figures = {RATE: rate / 1e6, COMMIT: statistics.mean(broker[COMMIT] for broker in brokers)}
     volume = row.changed_volume or row.volume
     if volume and volume.bytes_per_second:
         figures[SHARE] = 100 * rate / volume.bytes_per_second
     if row.changed_volume:
         figures[SETTLING] = settling_seconds(series, rate)
+    return {"figures": figures, "brokers": brokers, **of_each_second(series)}
+
+
+def of_brokers(before: Samples, after: Samples) -> list[dict[str, float]]:
+    rate = produced_bytes_per_second(before, after)
+    assert rate, "no record was produced"
+    return [_of_broker(first, last, rate) for first, last in zip(before, after, strict=True)]
+
+
+def of_each_second(series: list[Samples]) -> Fields:
     return {
-        "figures": figures,
-        "brokers": brokers,
         "rates": [produced_bytes_per_second(*pair) / 1e6 for pair in itertools.pairwise(series)],
         "direct_shares": [[sample.direct_share for sample in samples] for samples in zip(*series, strict=True)],
     }
@@ -78,5 +83,6 @@ def _of_broker(first: BrokerSample, last: BrokerSample, rate: float) -> dict[str
         "IOPS": (last.written.operations - first.written.operations) / seconds,
         "commits/s": commits / seconds,
         COMMIT: 1000 * (last.commit_seconds - first.commit_seconds) / max(commits, 1),
+        "replica fetches/s": (last.replica_fetches - first.replica_fetches) / seconds,
         "cores": (last.cpu_seconds - first.cpu_seconds) / seconds,
     }

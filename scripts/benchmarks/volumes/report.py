@@ -1,4 +1,4 @@
-"""Prints all figures of a run, and compares the runs of two builds."""
+"""Prints all figures of a run, compares the runs of two builds, and formats cells for the page."""
 
 import statistics
 from collections.abc import Iterable, Mapping
@@ -7,10 +7,29 @@ from benchmarks.summary import number, spread
 from harness import Fields
 
 NOT_COUNTED = "the cores were the limit, so the run does not count"
+CORES_HEAD = ["cores", "runs that count"]
 
 
 def counted(results: list[Fields]) -> list[Fields]:
     return [result for result in results if not result["cores"]["were_the_limit"]]
+
+
+def shown(results: list[Fields]) -> list[Fields]:
+    """The page has the figures of the runs that count, or of all runs if none does."""
+    return counted(results) or results
+
+
+def figures_cell(figures: Iterable[str], results: list[Fields]) -> str:
+    return "; ".join(f"{figure}: {spread(each['figures'][figure] for each in shown(results))}" for figure in figures)
+
+
+def cores_cells(results: list[Fields]) -> list[str]:
+    """The cells under `CORES_HEAD`."""
+    count = len(counted(results))
+    return [
+        f"{statistics.median(each['cores']['machine'] for each in shown(results)):.2f}",
+        f"{count} of {len(results)}" if count else "**none: the cores were the limit**",
+    ]
 
 
 def print_run(title: str, result: Fields) -> None:
@@ -20,10 +39,13 @@ def print_run(title: str, result: Fields) -> None:
         f"  cores: {cores['machine']:.2f} busy on the machine, {cores['own_processes']:.2f} by this run's processes, "
         f"{cores['busiest_thread']:.2f} by its busiest thread"
         + (f"; {NOT_COUNTED}" if cores["were_the_limit"] else ""),
-        f"  MB/s in each second: {_series(result['rates'], 1)}",
     ]
-    for node_id, (broker, shares) in enumerate(zip(result["brokers"], result["direct_shares"], strict=True), 1):
-        lines += [f"  node {node_id}: {_named(broker)}", f"    direct share in each second: {_series(shares, 2)}"]
+    if "rates" in result:
+        lines.append(f"  MB/s in each second: {_series(result['rates'], 1)}")
+    for index, broker in enumerate(result.get("brokers", [])):
+        lines.append(f"  node {index + 1}: {_named(broker)}")
+        if "direct_shares" in result:
+            lines.append(f"    direct share in each second: {_series(result['direct_shares'][index], 2)}")
     lines += [f"  {warning}" for warning in result["warnings"]]
     print(*lines, sep="\n", flush=True)
 

@@ -1,14 +1,11 @@
 """Brokers on simulated volumes and links, which are so slow that the cores are not the limit."""
 
-import dataclasses
 import statistics
-from functools import partial
-from pathlib import Path
 
 import paths
-from benchmarks.rivals import OTHER_BUILD, Options
-from benchmarks.summary import spread, table
-from benchmarks.volumes import figures, report, run
+from benchmarks.rivals import Options
+from benchmarks.summary import table
+from benchmarks.volumes import figures, report, run, runner
 from benchmarks.volumes.rows import (
     ERRATIC,
     FILE_SYSTEMS,
@@ -20,7 +17,6 @@ from benchmarks.volumes.rows import (
 )
 from harness import Fields
 
-RUNS_MAX = 3
 OWN_FILE_SYSTEM = "the machine's"
 
 
@@ -29,31 +25,11 @@ def file_systems_of(row: Row, wanted: list[str]) -> list[str]:
 
 
 def measure(options: Options) -> list[Fields]:
-    runs = min(options.runs, RUNS_MAX)
-    results = []
-    for name, row in ROWS.items():
-        for file_system in file_systems_of(row, FILE_SYSTEMS):
-            measure_row = partial(repeat, name, run.Run(row, file_system, paths.MILLRACE), runs, options.other_build)
-            # Saved runs would not alternate with those of the other build.
-            part = f"{name} on {file_system}"
-            measured = measure_row() if options.other_build else options.progress.once(part, measure_row)
-            results.append({"row": name, "file_system": file_system, "runs": measured})
-    return results
-
-
-def repeat(name: str, own_run: run.Run, runs: int, other_build: Path | None) -> list[Fields]:
-    """Another build takes its turns too. Its figures are printed, and not returned."""
-    title = f"{name} ({own_run.file_system})"
-    ours, others = [], []
-    for _ in range(runs):
-        ours.append(run.measure(own_run))
-        report.print_run(title, ours[-1])
-        if other_build:
-            others.append(run.measure(dataclasses.replace(own_run, binary=other_build)))
-            report.print_run(f"{title}, {OTHER_BUILD}", others[-1])
-    if others:
-        report.print_comparison(title, own_run.row.figures, ours, others)
-    return ours
+    return [
+        runner.repeat_for_page(name, run.measure, runner.Run(row, file_system, paths.MILLRACE), options)
+        for name, row in ROWS.items()
+        for file_system in file_systems_of(row, FILE_SYSTEMS)
+    ]
 
 
 def describe_volume(row: Row) -> str:
@@ -64,27 +40,23 @@ def describe_volume(row: Row) -> str:
 
 def cells(result: Fields) -> list[str]:
     row = ROWS[result["row"]]
-    all_runs = result["runs"]
-    counted = report.counted(all_runs)
-    runs = counted or all_runs
-    values = [f"{figure}: {spread(each['figures'][figure] for each in runs)}" for figure in row.figures]
+    runs = result["runs"]
     # The replica that writes most limits the cluster, and is another one in each run.
-    ranked = [sorted(broker[figures.BYTES_PER_BYTE] for broker in each["brokers"]) for each in runs]
+    ranked = [sorted(broker[figures.BYTES_PER_BYTE] for broker in each["brokers"]) for each in report.shown(runs)]
     return [
         f"`{result['row']}`: {row.description}",
         describe_volume(row),
         f"{row.replicas}; {row.shards}; {row.producers}",
         result["file_system"],
-        "; ".join(values),
+        report.figures_cell(row.figures, runs),
         "; ".join(f"{statistics.median(replica):.2f}" for replica in zip(*ranked, strict=True)),
-        f"{statistics.median(each['cores']['machine'] for each in runs):.2f}",
-        f"{len(counted)} of {len(all_runs)}" if counted else "**none: the cores were the limit**",
+        *report.cores_cells(runs),
     ]
 
 
 def render(results: list[Fields]) -> str:
     setup = ["row", "volume: ms; MB/s; IOPS", "replicas; shards; producers", "file system"]
-    head = [*setup, "result", "each replica's bytes per byte", "cores", "runs that count"]
+    head = [*setup, "result", "each replica's bytes per byte", *report.CORES_HEAD]
     delay_ms = ERRATIC.delay_seconds_max * 1000
     return f"""## Volumes with a latency
 
