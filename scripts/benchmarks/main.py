@@ -19,12 +19,16 @@ import paths
 from benchmarks import origin, page
 from benchmarks.counts import main as counts
 from benchmarks.progress import Progress
+from benchmarks.replication import command as replication_rows
 from benchmarks.rivals import Options
 from benchmarks.volumes import command as volume_rows
 from harness.interrupts import interrupt_on_termination
 
 PUBLISHED_RUNS = 5
 FREE_GIGABYTES_MIN, VOLUMES_FREE_GIGABYTES_MIN = 50, 20
+ON_SIMULATED_VOLUMES = {"volumes", "replication"}
+NEED_ROOT = {"limited-disks", "events", *ON_SIMULATED_VOLUMES}
+ROW_COMMANDS = {"volume-rows": volume_rows, "replication-rows": replication_rows}
 # The generator's reports of each section's last run, and the finished parts of an incomplete one.
 REPORTS = paths.CACHE / "benchmarks"
 # These print their figures, and take the options of scripts/tests/run.
@@ -50,7 +54,8 @@ def parse_arguments() -> argparse.Namespace:
         "scripts/benchmark",
         description=__doc__,
         epilog="scripts/benchmark counts [LOAD...] counts the instructions of each operation, also on a busy machine. "
-        "scripts/benchmark volume-rows ROW... prints single runs of the section volumes. "
+        "scripts/benchmark volume-rows ROW... prints single runs of the section volumes, and replication-rows those "
+        "of the section replication. "
         f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
@@ -67,12 +72,13 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"--other: there is no file {arguments.other}")
     if len(os.sched_getaffinity(0)) < 2:
         parser.error("the brokers and the generator need a core each")
-    if os.geteuid() != 0 and {"limited-disks", "volumes", "events"} & set(arguments.sections or page.SECTIONS):
-        parser.error("limited-disks, volumes and events need root; without it, name the other sections")
+    sections = set(arguments.sections or page.SECTIONS)
+    if os.geteuid() != 0 and sections & NEED_ROOT:
+        parser.error("limited-disks, volumes, replication and events need root; without it, name the other sections")
     if arguments.other and not arguments.sections:
-        parser.error("--other needs a section: one-broker, three-brokers or volumes")
+        parser.error("--other needs a section: one-broker, three-brokers, volumes or replication")
     paths.SCRATCH.mkdir(parents=True, exist_ok=True)
-    gigabytes = VOLUMES_FREE_GIGABYTES_MIN if arguments.sections == ["volumes"] else FREE_GIGABYTES_MIN
+    gigabytes = VOLUMES_FREE_GIGABYTES_MIN if sections <= ON_SIMULATED_VOLUMES else FREE_GIGABYTES_MIN
     if shutil.disk_usage(paths.SCRATCH).free < gigabytes * 10**9:
         parser.error(f"{paths.SCRATCH} needs {gigabytes} GB of free space; TEST_DIR names another directory")
     return arguments
@@ -92,11 +98,12 @@ def count(options: list[str]) -> None:
     counts.count(arguments)
 
 
-def measure_volume_rows(options: list[str]) -> None:
-    arguments = volume_rows.parse_arguments(options)
+def measure_rows(name: str, options: list[str]) -> None:
+    command = ROW_COMMANDS[name]
+    arguments = command.parse_arguments(options)
     interrupt_on_termination()
     build()
-    volume_rows.measure(arguments)
+    command.measure(arguments)
 
 
 def measure_feature(name: str, options: list[str]) -> None:
@@ -108,8 +115,8 @@ def measure_feature(name: str, options: list[str]) -> None:
 def main() -> None:
     if sys.argv[1:2] == ["counts"]:
         return count(sys.argv[2:])
-    if sys.argv[1:2] == ["volume-rows"]:
-        return measure_volume_rows(sys.argv[2:])
+    if sys.argv[1:] and sys.argv[1] in ROW_COMMANDS:
+        return measure_rows(sys.argv[1], sys.argv[2:])
     if sys.argv[1:] and sys.argv[1] in FEATURES:
         measure_feature(sys.argv[1], sys.argv[2:])
     arguments = parse_arguments()

@@ -16,6 +16,7 @@ from benchmarks import (
 )
 from benchmarks.events import section as events
 from benchmarks.loads import LOADS
+from benchmarks.replication import section as replication
 from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX, Options
 from benchmarks.summary import table
 from benchmarks.volumes import section as volumes
@@ -40,6 +41,7 @@ SECTIONS: dict[str, Benchmark[Any]] = {
     "three-brokers": three_brokers,
     "limited-disks": limited_disks,
     "volumes": volumes,
+    "replication": replication,
     "kafka-tools": kafka_tools,
     "rolling-restart": rolling_restart,
     "events": events,

@@ -37,6 +37,12 @@ class Batch(NamedTuple):
     def is_control(self) -> bool:
         return bool(self.attributes & CONTROL)
 
+    @property
+    def first_timestamp(self) -> int:
+        """In milliseconds."""
+        _attributes, _last_delta, timestamp, *_ = HEADER.unpack_from(self.data, FRAME.size)
+        return timestamp
+
     def records(self) -> list[Record]:
         assert not self.attributes & COMPRESSION, "the batch is compressed"
         reader, records = Reader(self.data[FRAME.size + HEADER.size :]), []

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import lz4.frame
 
-from harness import Connection, Fields, batches, error_codes, fetch_request, produce_request, wait_until
+from harness import Batch, Connection, Fields, batches, error_codes, fetch_request, produce_request, wait_until
 from harness.admin import TIMEOUT_MS
 from harness.connection import FETCH_VERSION, PRODUCE_VERSION
 from harness.messages import join_group
@@ -93,24 +93,29 @@ class Producer:
 class Consumer:
     """A consumer with a fetch session. It starts at the first offset of each partition."""
 
-    def __init__(self, connection: Connection, partitions: Sequence[int]) -> None:
+    def __init__(self, connection: Connection, partitions: Sequence[int], topic: str = TOPIC, rack: str = "") -> None:
         self.connection = connection
+        self._topic = topic
+        self._rack = rack
         self._changed_offsets = dict.fromkeys(partitions, 0)
         self._session = {"session_id": 0, "session_epoch": 0}
 
     def send(self) -> None:
-        request = fetch_request(TOPIC, self._changed_offsets, max_wait_ms=TIMEOUT_MS) | self._session
-        self.connection.send("Fetch", FETCH_VERSION, request)
+        request = fetch_request(self._topic, self._changed_offsets, max_wait_ms=TIMEOUT_MS, rack_id=self._rack)
+        self.connection.send("Fetch", FETCH_VERSION, request | self._session)
 
     def receive(self) -> int:
         """Returns the number of batches."""
+        return len(self.receive_batches())
+
+    def receive_batches(self) -> list[Batch]:
         response = receive(self.connection)
         assert response["session_id"], "the broker has not opened a fetch session"
         self._session = {"session_id": response["session_id"], "session_epoch": self._session["session_epoch"] + 1}
         parts = [part for topic in response["responses"] for part in topic["partitions"] if part["records"]]
         received = {part["partition_index"]: batches(part["records"]) for part in parts}
         self._changed_offsets = {partition: found[-1].next_offset for partition, found in received.items()}
-        return sum(map(len, received.values()))
+        return list(itertools.chain.from_iterable(received.values()))
 
 
 class Member:
