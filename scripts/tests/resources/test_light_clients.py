@@ -1,8 +1,21 @@
 """Small requests do not queue behind bulk."""
 
+import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BROKER, KIB, MIB, Disk, Limits, error_codes, produce_request, record_batch, run, wait_until
+from harness import (
+    BROKER,
+    KIB,
+    MIB,
+    Disk,
+    Limits,
+    SlowVolume,
+    error_codes,
+    produce_request,
+    record_batch,
+    run,
+    wait_until,
+)
 from harness.connection import PRODUCE_VERSION
 
 BATCH_BYTES, BULK_PRODUCERS = 900 * KIB, 4
@@ -35,52 +48,53 @@ def fetcher_ports(leader):
     return {line.split()[2] for line in listed.splitlines()}
 
 
-def start_replicas(cluster):
-    leader, follower = cluster.start(2, shards=1)
+def start_replicas(cluster, settings=None):
+    """The follower has one fetcher for both topics, and a volume that can be throttled."""
+    leader, follower = cluster.add(), cluster.add(BROKER, limits=Limits(disk=SlowVolume(latency_seconds=0.001)))
+    cluster.start(shards=1, settings={"replica.lag.time.max.ms": 600_000, **(settings or {})})
     for topic in ("bulk", "light"):
-        cluster.admin.create_topic(topic, assignment=[[leader.id, follower.id]], configs={"min.insync.replicas": 2})
+        cluster.admin.create_topic(topic, assignment=[[leader.id, follower.id]])
         cluster.fill(topic, 1, 1)
     return leader, follower
 
 
-def test_a_backlog_is_replicated_without_a_second_connection(cluster):
-    leader, _ = start_replicas(cluster)
-    with leader.connect() as producer:
-        assert producer.produce("light", 0, SMALL)["error_code"] == 0
-        cluster.admin.alter_brokers({"listener.name.plaintext.max.connections": 2})
-        for _ in range(8):
-            assert producer.produce("bulk", 0, record_batch([bytes(BATCH_BYTES)]))["error_code"] == 0
-
-
-def test_a_partition_with_a_backlog_has_its_own_fetcher_for_a_while(cluster):
+def test_a_small_partition_does_not_wait_for_the_backlog_of_another_on_the_same_connection(cluster):
+    """A small record may wait for the eight responses that can be in flight, each with one large batch."""
+    backlog_batches, passed_batches_max = 80, 24
     leader, follower = start_replicas(cluster)
+    wait_until(lambda: len(fetcher_ports(leader)) == 1, "only the fetcher is connected")
+    ports = fetcher_ports(leader)
+    follower.throttle_disk(8 * MIB)
+    batch = record_batch([bytes(BATCH_BYTES)])
 
-    def wait_for_fetchers(count):
-        wait_until(lambda: len(fetcher_ports(leader)) == count, f"there are {count} fetchers")
+    def committed_batches():
+        return cluster.admin.end_offsets("bulk")[0] - 1
 
-    wait_for_fetchers(1)
-    ordinary = fetcher_ports(leader)
-    cluster.fill("bulk", 8 * MIB, BATCH_BYTES)
-    wait_for_fetchers(2)
-    cluster.fill("light", 1, 1)
-    wait_for_fetchers(1)
-    assert fetcher_ports(leader) == ordinary
-    cluster.fill("bulk", 1, 1)
-    assert cluster.admin.isr("bulk") == {leader.id, follower.id}
+    with leader.connect() as producer:
+        assert not error_codes([producer.produce("bulk", 0, batch, acks=1) for _ in range(backlog_batches)])
+        wait_until(lambda: committed_batches() >= 4, "the follower copies the backlog")
+        before = committed_batches()
+        assert producer.produce("light", 0, SMALL)["error_code"] == 0
+        after = committed_batches()
+    assert after < backlog_batches and after - before <= passed_batches_max
+    follower.throttle_disk()
+    wait_until(lambda: committed_batches() == backlog_batches, "the backlog is copied")
+    wait_until(lambda: fetcher_ports(leader) == ports, "the follower has only its first connection", timeout=5)
+    assert cluster.admin.isr("bulk") == cluster.admin.isr("light") == {leader.id, follower.id}
 
 
-def test_the_second_fetcher_ends_when_its_partition_leaves_during_a_slow_write(cluster):
-    leader, follower = cluster.add(), cluster.add(BROKER, limits=Limits(disk=Disk()))
-    cluster.start(shards=1, settings={"message.max.bytes": 40 * MIB})
-    for topic in ("bulk", "light"):
-        cluster.admin.create_topic(topic, assignment=[[leader.id, follower.id]])
-        cluster.fill(topic, 1, 1)
-    cluster.fill("bulk", 16 * MIB, BATCH_BYTES)
-    wait_until(lambda: len(fetcher_ports(leader)) == 2, "there is a second fetcher")
+def test_a_fetcher_continues_when_a_partition_leaves_during_a_slow_write(cluster):
+    leader, follower = start_replicas(cluster, {"message.max.bytes": 40 * MIB})
     follower.throttle_disk(2 * MIB)
+    written_before = follower.volume.written().bytes
     with leader.connect() as producer:
         assert producer.produce("bulk", 0, record_batch([bytes(30 * MIB)]), acks=1)["error_code"] == 0
-    wait_until(lambda: follower.log_lines("waiting for a write"), "the partition is suspended")
-    cluster.admin.reassign("bulk", [leader.id])
-    wait_until(lambda: len(fetcher_ports(leader)) == 1, "the second fetcher has ended")
-    follower.throttle_disk()
+        wait_until(lambda: follower.volume.written().bytes > written_before + MIB, "the follower writes the batch")
+        cluster.admin.reassign("bulk", [leader.id])
+        cluster.admin.wait_for_isr("bulk", {leader.id})
+        producer.send("Produce", PRODUCE_VERSION, produce_request("light", {0: SMALL}))
+        time.sleep(0.5)  # the follower learns of the reassignment
+        follower.throttle_disk()
+        assert not error_codes(producer.receive())
+    assert cluster.admin.isr("light") == {leader.id, follower.id}
+    wait_until(lambda: not (follower.data / "bulk-0").exists(), "the follower deletes its replica")
