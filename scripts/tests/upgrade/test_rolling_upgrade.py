@@ -9,10 +9,10 @@ from harness import BROKER, COMBINED, Background, VerifiedLoad, segments, wait_u
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import binary_of
 
-pytestmark = [pytest.mark.release, pytest.mark.needs("old-release", "last-release")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("old-release", "last-release", "release-1.1")]
 
 # scripts/install builds the same.
-COMMITS = ["b992135", "582ec24", "45643da8"]
+COMMITS = ["b992135", "582ec24", "45643da8", "0330e88f"]
 TOPIC, OFFSETS_TOPIC = "steady", "__consumer_offsets"
 REPLICAS = 3
 MAX_POLL_RECORDS = 1000
