@@ -2,6 +2,7 @@
 //! request to another broker also carries the markers of other transactions. Shell.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -76,7 +77,7 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
         requests.push(tasks::spawn(write_remote(Rc::clone(shard), leader, remote)));
     }
     if let Some(ids) = local {
-        let written = Box::pin(write_local(shard, marker, &ids));
+        let written = pin!(write_local(shard, marker, &ids));
         let written = unless_moved(shard, own, &ids, written).await;
         results.extend(written.unwrap_or_else(|| fail_all(&ids, &MarkerError::NoResponse)));
     }

@@ -128,18 +128,23 @@ impl JournalScan {
             let Some(header) = self.header_at(region_offset).await? else {
                 continue;
             };
-            if header.confirms(self.journal.sequence)
-                && self
+            if header.sequence <= self.journal.sequence
+                || self
                     .commit_at(region_offset, header.sequence)
                     .await?
-                    .is_some()
+                    .is_none()
             {
+                continue;
+            }
+            if header.confirms(self.journal.sequence) {
                 return Err(RecoveryError::CorruptJournal {
                     path: self.journal.path.clone(),
                     sequence: self.journal.sequence,
                     later: header.sequence,
                 });
             }
+            let path = self.journal.path.display();
+            tracing::info!(%path, header.sequence, "found a commit behind a torn one");
         }
         Ok(())
     }

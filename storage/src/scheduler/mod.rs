@@ -224,7 +224,7 @@ impl DiskScheduler {
             Some(random) => random > 0,
             None => self.has_latency() && has_spare_operations(),
         };
-        may_overlap.then(|| self.idle_latency() / COMMITS_IN_FLIGHT_MAX)
+        may_overlap.then(|| self.idle_latency() / overlap::COMMITS_PER_LATENCY)
     }
 
     pub(crate) fn note_overlapping_commit(&self) {

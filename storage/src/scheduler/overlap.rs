@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use super::queue_limit::Interval;
 
-pub(crate) const COMMITS_IN_FLIGHT_MAX: u32 = 4;
+/// How many commits begin within the latency of the idle disk.
+pub(super) const COMMITS_PER_LATENCY: u32 = 4;
+/// With twice as many, the spacing stays even while some are slow, as behind the file system's own flushes.
+pub(crate) const COMMITS_IN_FLIGHT_MAX: u32 = 2 * COMMITS_PER_LATENCY;
 /// On a faster disk the gain is less than what the wake-ups cost.
 pub(super) const LATENCY_MIN: Duration = Duration::from_micros(500);
 /// A commit that takes this multiple of the idle disk's latency has lost more than overlapping gains.

@@ -10,8 +10,11 @@ use futures_lite::future::poll_once;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
-use storage::journal::format::{CommitHeader, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
+use storage::journal::format::{
+    COMMIT_HEADER_BYTES, CommitHeader, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock,
+};
 use storage::log::{Log, LogConfig, OpenError, ReadError};
+use storage::offline::JournalFile;
 use storage::recovery::{RecoveryError, RecoveryOptions, Topics, recover};
 
 use crate::harness::{Setup, append_durably, batch, id, numbers, read_all, run, settle};
@@ -114,6 +117,50 @@ fn a_corrupt_commit_in_the_middle_fails_startup() {
             other => panic!("{other:?}"),
         }
     }
+}
+
+/// Tears the seventh of ten commits, and rewrites the last three as if so many earlier ones had been in flight.
+fn crash_with_commits_in_flight(dir: &Path, earlier_in_flight: [u32; 3]) {
+    crash_after(dir, 10);
+    let path = journal(dir);
+    let file = OpenOptions::new().write(true).open(&path).unwrap();
+    let bytes = std::fs::read(&path).unwrap();
+    let commits = JournalFile::read(&path).unwrap().unwrap().commits;
+    for (commit, earlier_in_flight) in commits[7..].iter().zip(earlier_in_flight) {
+        let whole =
+            &bytes[usize::try_from(commit.position).unwrap()..][..commit.header.bytes as usize];
+        let header = CommitHeader {
+            earlier_in_flight,
+            ..commit.header
+        };
+        let encoded = header.encode(std::iter::once(&whole[COMMIT_HEADER_BYTES..]));
+        file.write_all_at(&encoded, commit.position).unwrap();
+    }
+    corrupt_byte(&path, commits[6].position + 300);
+}
+
+#[test]
+fn commits_that_were_in_flight_with_a_torn_one_are_never_replayed() {
+    let dir = tempfile::tempdir().unwrap();
+    crash_with_commits_in_flight(dir.path(), [1, 2, 3]);
+    let offline = JournalFile::read(&journal(dir.path())).unwrap().unwrap();
+    assert_eq!((offline.commits.len(), offline.corruption.len()), (6, 0));
+    // This commit takes the place and the sequence of the torn one, so the next three would follow it.
+    crash_after(dir.path(), 1);
+    assert_eq!(records(dir.path()), (0..7).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_corrupt_commit_that_any_later_one_confirms_fails_startup() {
+    let dir = tempfile::tempdir().unwrap();
+    crash_with_commits_in_flight(dir.path(), [1, 2, 2]);
+    let offline = JournalFile::read(&journal(dir.path())).unwrap().unwrap();
+    assert_eq!((offline.commits.len(), offline.corruption.len()), (9, 1));
+    let recovered = recover_only(dir.path());
+    assert!(
+        matches!(recovered, Err(RecoveryError::CorruptJournal { .. })),
+        "{recovered:?}"
+    );
 }
 
 /// A log whose records are in its segment, while only a note in the journal records that they are durable.

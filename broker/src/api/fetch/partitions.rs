@@ -246,6 +246,7 @@ impl SessionPartitions {
     }
 
     /// Applies the position of a pipelining follower, and returns where the next read begins.
+    #[inline(never)]
     fn note_written(&mut self, slot: usize, params: PartitionFetch) -> i64 {
         let entry = &mut self.entries[slot];
         let is_same_epoch = params.current_leader_epoch == entry.params.current_leader_epoch;
@@ -263,6 +264,7 @@ impl SessionPartitions {
     }
 
     /// Records that a pipelining follower has been sent records up to `end_offset`. The next read begins there.
+    #[inline(never)]
     pub(super) fn continue_after(&mut self, slot: usize, end_offset: i64, bytes: usize) {
         let entry = &mut self.entries[slot];
         entry.unwritten.add(entry.params.fetch_offset, bytes);
@@ -271,6 +273,7 @@ impl SessionPartitions {
     }
 
     /// Whether a pipelining follower may be sent further records of a partition.
+    #[inline(never)]
     pub(super) fn takes_records(
         &self,
         slot: usize,
