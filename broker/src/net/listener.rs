@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use config::effective::SocketSettings;
+use futures_lite::future;
 use host::memory::{self, Pressure};
 use host::process_metrics::ProcessMetric;
 use runtime::clock;
@@ -220,13 +221,22 @@ async fn assign(shard: &Rc<Shard>, socket: Socket, listener: usize, throttling: 
             runtime::tasks::sleep(CROWDED_PAUSE).await;
         }
     }
-    let accepted = if is_used_by_nodes {
+    let with_nodes = async {
+        // A broker that was alone may be waiting at a limit when the second one registers.
+        node_connections::until_used_by_nodes(shard, listener).await;
         node_connections::accept(shard, id, &socket).await
+    };
+    let accepted = if is_used_by_nodes {
+        with_nodes.await
     } else {
-        client_limits::wait_and_count(shard, id).await
+        future::or(client_limits::wait_and_count(shard, id), with_nodes).await
     };
     if let Err(refusal) = accepted {
-        return close_log::closed(peer, &refusal);
+        close_log::closed(peer, &refusal);
+        if let Refusal::AddressRate(time) = refusal {
+            throttling.hold(socket, time);
+        }
+        return;
     }
     let target = shard.clients.counts.choose_shard();
     ProcessMetric::AcceptorBlockedMicros.add(clock::monotonic().saturating_sub(now).as_micros());

@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::net::{IpAddr, Shutdown, TcpStream};
 use std::time::Duration;
 
+use foldhash::HashMap;
 use futures_lite::future;
 use host::resolver;
 use runtime::ring::Socket;
@@ -17,7 +18,6 @@ use crate::net::client_limits::{self, Refusal};
 use crate::net::close_log;
 use crate::net::uncounted::{Candidate, ConnectionId, Uncounted};
 use crate::shard::Shard;
-use crate::shard::connection_counts::LimitReached;
 use crate::shard::semaphore::Semaphore;
 
 /// For each registered node. It bounds the clients that pose as nodes where no authorizer prevents that.
@@ -26,9 +26,14 @@ const UNCOUNTED_PER_NODE_MAX: usize = 1024;
 const WAITING_MAX: usize = 256;
 /// The usual request timeout of clients.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The acceptor's pause while no more clients can wait, which bounds the handshakes of those that it will close.
 const FULL_PAUSE: Duration = Duration::from_millis(1);
+
+/// After a candidate that was no node, the limits of its address apply at the acceptor for this long. Otherwise a client
+/// could reconnect, or try passwords, at any rate.
+const CLIENT_ADDRESS_TIME: Duration = Duration::from_secs(10);
+const CLIENT_ADDRESSES_MAX: usize = 16_384;
 
 /// The clients that wait on one listener.
 struct WaitingClients {
@@ -40,6 +45,8 @@ struct WaitingClients {
 /// Only the instance on the accepting shard is used.
 pub(crate) struct NodeConnections {
     uncounted: RefCell<Uncounted<TcpStream>>,
+    /// Until when each of them counts as that of a client.
+    client_addresses: RefCell<HashMap<IpAddr, Duration>>,
     /// By listener.
     waiting: Vec<WaitingClients>,
 }
@@ -52,13 +59,34 @@ impl NodeConnections {
         };
         Self {
             uncounted: RefCell::new(Uncounted::new()),
+            client_addresses: RefCell::default(),
             waiting: (0..listeners).map(waiting).collect(),
         }
     }
 
     pub(crate) fn close_expired_candidates(&self, now: Duration) {
         for candidate in self.uncounted.borrow_mut().take_expired(now) {
+            self.note_client(candidate.id);
             close(&candidate);
+        }
+        self.client_addresses
+            .borrow_mut()
+            .retain(|_, until| now < *until);
+    }
+
+    /// Ends the candidacy of a connection that has not shown to be a node's. Returns whether it was a candidate.
+    fn reject_candidate(&self, id: ConnectionId) -> bool {
+        let was_candidate = self.uncounted.borrow_mut().end_candidacy(id);
+        if was_candidate {
+            self.note_client(id);
+        }
+        was_candidate
+    }
+
+    fn note_client(&self, id: ConnectionId) {
+        let mut addresses = self.client_addresses.borrow_mut();
+        if addresses.len() < CLIENT_ADDRESSES_MAX {
+            addresses.insert(id.peer.ip(), clock::latest() + CLIENT_ADDRESS_TIME);
         }
     }
 }
@@ -77,6 +105,13 @@ pub(super) fn is_used_by_nodes(shard: &Shard, listener: usize) -> bool {
     listener.controller || (is_inter_broker && shard.image().brokers.len() > 1)
 }
 
+/// Waits until other nodes connect to this listener.
+pub(super) async fn until_used_by_nodes(shard: &Shard, listener: usize) {
+    while !is_used_by_nodes(shard, listener) {
+        tasks::sleep(POLL_INTERVAL).await;
+    }
+}
+
 /// Counts a new connection on a listener that nodes use, or makes it a candidate.
 pub(super) async fn accept(
     shard: &Shard,
@@ -90,8 +125,11 @@ pub(super) async fn accept(
     }
     // A limit of 0 is an access rule. A client id must not be enough to pass it.
     let address = id.peer.ip();
-    if shard.clients.counts.blocks(address) && !is_advertised_by_node(shard, address) {
-        return Err(LimitReached::Address.into());
+    let is_of_client = shard.clients.counts.blocks(address)
+        || nodes.client_addresses.borrow().contains_key(&address);
+    if is_of_client && !is_advertised_by_node(shard, address) {
+        shard.clients.counts.check_address(address)?;
+        client_limits::charge_address(shard, id)?;
     }
     if waiting == WAITING_MAX {
         tasks::sleep_until(clock::monotonic() + FULL_PAUSE).await;
@@ -150,7 +188,7 @@ pub(super) fn identify_node(shard: &Shard, id: ConnectionId) -> Result<Next, Ref
 
 /// The connection is a client's. If it was a candidate, the limits of its address apply now.
 pub(super) fn identify_client(shard: &Shard, id: ConnectionId) -> Result<Next, Refusal> {
-    if !shard.clients.nodes.uncounted.borrow_mut().end_candidacy(id) {
+    if !shard.clients.nodes.reject_candidate(id) {
         return Ok(Next::Serve);
     }
     shard.clients.counts.check_address(id.peer.ip())?;
@@ -170,7 +208,7 @@ pub(super) async fn wait_as_client(shard: &Shard, id: ConnectionId) -> Result<()
     let given_up = async {
         let deadline = clock::monotonic() + WAIT_TIMEOUT;
         while clock::monotonic() < deadline && !shard.stop.is_requested() {
-            tasks::sleep(STOP_POLL_INTERVAL).await;
+            tasks::sleep(POLL_INTERVAL).await;
         }
         Err(Refusal::CannotWait)
     };
@@ -186,6 +224,7 @@ pub(super) async fn wait_as_client(shard: &Shard, id: ConnectionId) -> Result<()
 pub(crate) fn release(shard: &Shard, served_by: usize, id: ConnectionId) {
     let clients = &shard.clients;
     clients.counts.leave(served_by);
+    clients.nodes.reject_candidate(id);
     if !clients.nodes.uncounted.borrow_mut().remove(id) {
         clients.counts.uncount(id.peer.ip(), id.listener);
     }

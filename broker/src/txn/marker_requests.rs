@@ -2,7 +2,6 @@
 //! request to another broker also carries the markers of other transactions. Shell.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -77,9 +76,7 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
         requests.push(tasks::spawn(write_remote(Rc::clone(shard), leader, remote)));
     }
     if let Some(ids) = local {
-        let written = pin!(write_local(shard, marker, &ids));
-        let written = unless_moved(shard, own, &ids, written).await;
-        results.extend(written.unwrap_or_else(|| fail_all(&ids, &MarkerError::NoResponse)));
+        results.extend(future::or(write_local(shard, marker, &ids), watch(shard, own, &ids)).await);
     }
     for request in requests {
         results.extend(request.await);
@@ -90,27 +87,28 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
 /// Reports the stall of a request in flight, and abandons the request once other brokers lead all
 /// of its partitions. Abandoning it earlier would send the same leader a second marker, which could
 /// overtake the first.
-async fn unless_moved<T>(
+async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
+    let report = |id| report_stall(shard, id, &MarkerError::NoResponse);
+    until_moved(shard, leader, ids, |id| _ = report(id)).await;
+    fail_all(ids, &MarkerError::NoResponse)
+}
+
+/// Waits until other brokers lead all these partitions. Each check calls `on_remaining` for those that have not moved.
+async fn until_moved(
     shard: &Shard,
     leader: i32,
     ids: &[PartitionId],
-    request: impl Future<Output = T>,
-) -> Option<T> {
-    let watch = async {
-        loop {
-            tasks::sleep(CHECK_INTERVAL).await;
-            let image = shard.image();
-            let has_moved =
-                |id: &PartitionId| leader_of(&image, *id).is_some_and(|now| now != leader);
-            if ids.iter().all(has_moved) {
-                return None;
-            }
-            for id in ids.iter().filter(|id| !has_moved(id)) {
-                report_stall(shard, *id, &MarkerError::NoResponse);
-            }
+    on_remaining: impl Fn(PartitionId),
+) {
+    loop {
+        tasks::sleep(CHECK_INTERVAL).await;
+        let image = shard.image();
+        let remains = |id: &PartitionId| leader_of(&image, *id).is_none_or(|now| now == leader);
+        if !ids.iter().any(remains) {
+            return;
         }
-    };
-    future::or(async { Some(request.await) }, watch).await
+        ids.iter().copied().filter(remains).for_each(&on_remaining);
+    }
 }
 
 /// Reports a stalled marker and returns the backoff before the next attempt.
@@ -150,11 +148,16 @@ async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> 
 
 async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
     let is_failing = |id: &PartitionId| shard.stalls.is_failing(Activity::Marker, *id);
-    if remote.ids.iter().any(is_failing) {
-        batches::send_alone(&shard, leader, remote).await
-    } else {
-        batches::send_together(&shard, leader, remote).await
-    }
+    let ids = remote.ids.clone();
+    let sent = async {
+        if ids.iter().any(is_failing) {
+            batches::send_alone(&shard, leader, remote).await
+        } else {
+            batches::send_together(&shard, leader, remote).await
+        }
+    };
+    // A transaction leaves its batch when its own partitions have moved.
+    future::or(sent, watch(&shard, leader, &ids)).await
 }
 
 impl Part for RemoteMarker {
@@ -182,8 +185,12 @@ impl Part for RemoteMarker {
             request.markers.extend(markers);
             all_ids.extend(ids);
         }
-        let sending = Box::pin(peers::send(shard, leader, &request));
-        let response = unless_moved(shard, leader, &all_ids, sending).await;
+        let sending = Box::pin(async { Some(peers::send(shard, leader, &request).await) });
+        let moved = async {
+            until_moved(shard, leader, &all_ids, |_| {}).await;
+            None
+        };
+        let response = future::or(sending, moved).await;
         let codes = (response.as_ref()).map(|response| response.as_ref().map(codes_of));
         let results_of = |Self { marker, ids }: &Self| match &codes {
             None => fail_all(ids, &MarkerError::NoResponse),

@@ -6,8 +6,8 @@ import pytest
 
 from harness import TIMEOUT, Admin, messages, wait_until
 from harness.admin import BROKER_RESOURCE, config_changes
-from harness.connection import HOST
-from tests.replication.clusters import start, start_brokers, stop
+from harness.connection import HOST, Connection
+from tests.replication.clusters import add_broker, spawn_controller, start, start_brokers, stop
 
 PARTITIONS = 8
 # For a response that must not come.
@@ -62,6 +62,35 @@ def test_a_node_connects_from_an_address_that_exceeds_its_quota(cluster):
     for _ in range(20):
         with leader.connect(client_id="broker-2-peer-0") as node:
             node.checked_call("WriteTxnMarkers", 1, {"markers": []})
+
+
+def test_a_client_that_exceeds_the_quota_of_its_address_is_held_before_it_is_closed(cluster):
+    leader, _ = start_replicas(cluster)
+    source = "127.0.0.5"
+    quota = messages.alter_quota("ip", source, "connection_creation_rate", 1)
+    cluster.admin.checked_call("AlterClientQuotas", 1, quota)
+
+    def is_held():
+        try:
+            with Connection(leader.port, source=source, timeout=0.5) as client:
+                client.call("ApiVersions", 0, {})
+        except OSError as error:
+            return isinstance(error, TimeoutError)
+        return False
+
+    wait_until(is_held, "a connection is held", backoff=0)
+
+
+def test_a_broker_that_was_alone_at_its_limit_serves_the_second_one(cluster):
+    spawn_controller(cluster)
+    [first] = start(add_broker(cluster, 1))
+    with first.connect() as admin:
+        alter(admin, {"max.connections": 1})
+        wait_until(lambda: not is_new_client_served(first), "the limit applies")
+        add_broker(cluster, 2).spawn()
+        with first.connect(client_id="broker-2-peer-0") as node:
+            node.checked_call("WriteTxnMarkers", 1, {"markers": []})
+        alter(admin, {"max.connections": None})
 
 
 def test_a_waiting_client_takes_the_place_of_another_and_followers_take_none(cluster):

@@ -6,6 +6,8 @@ from harness import error_codes, produce_request, record_batch, wait_until
 from tests.replication.clusters import KEEP_IN_ISR, call_until_accepted, start_brokers
 
 TRANSACTIONS = 40
+# The timeout of a request to another broker.
+REQUEST_SECONDS = 30
 NONE, NOT_ENOUGH_REPLICAS = 0, 19
 # With the first version the broker verifies that a partition is in the transaction. With the second it adds it.
 VERIFYING_PRODUCE, ADDING_PRODUCE = 9, 12
@@ -96,6 +98,20 @@ def test_markers_complete_beside_one_that_cannot_commit(cluster):
         commit_at_once(coordinator, follower, healthy + stuck)
         wait_for_commits(coordinator, healthy)
         assert states(coordinator, stuck) == {"PrepareCommit"}
+    wait_for_commits(coordinator, stuck)
+
+
+def test_markers_go_to_a_new_leader_beside_one_whose_partition_has_none(cluster):
+    coordinator, follower, hanging, _ = start(cluster, 4, [[1, 2]])
+    cluster.admin.create_topic("moving", assignment=[[3, 4]])
+    cluster.admin.create_topic("single", assignment=[[3]])
+    moving = begin(coordinator, "moving", 10)
+    stuck = begin(coordinator, "single", 1)
+    with hanging.paused():
+        commit_at_once(coordinator, follower, moving[:5] + stuck + moving[5:])
+        move = {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [4]}]}
+        call_until_accepted(coordinator, "AlterPartitionReassignments", 0, {"timeout_ms": 10_000, "topics": [move]})
+        wait_until(lambda: states(coordinator, moving) == {"CompleteCommit"}, "they are complete", REQUEST_SECONDS / 2)
     wait_for_commits(coordinator, stuck)
 
 

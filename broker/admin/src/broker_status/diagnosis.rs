@@ -306,7 +306,7 @@ fn requests_in_flight(load: &Load) -> Option<Limit> {
     Some(Limit {
         kind: LimitKind::RequestsInFlight,
         description: format!(
-            "The requests in flight limit {name} to {}/s on a connection: it sends {} at a time, with batches of {}, and each waits {:.1} ms for the disk and the replicas.",
+            "A connection of {name} is limited to {}/s by its requests in flight: it sends {} at a time, with batches of {}, and each waits {:.1} ms for its response.",
             bytes(rate.bytes_in),
             producer.requests_in_flight,
             bytes(rate.batch_bytes()?),
