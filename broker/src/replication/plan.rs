@@ -208,6 +208,8 @@ impl Plan {
         else {
             return;
         };
+        // The position keeps the epoch of its request, so that a new epoch resets the partition.
+        position.leader_epoch = reported.position.leader_epoch;
         if position.end_offset < reported.position.end_offset {
             position = Position {
                 start_offset: position.start_offset,
@@ -585,6 +587,18 @@ pub(super) mod tests {
         let partition = &build(&mut plan).topics[0].partitions[0];
         assert_eq!((partition.fetch_offset, partition.is_reset), (30, false));
         assert_eq!(plan.changes(), 0);
+    }
+
+    #[test]
+    fn a_response_that_is_written_in_a_later_epoch_keeps_that_of_its_request() {
+        let id = PartitionId::new(TOPIC, 0);
+        let mut plan = pipelined(id);
+        let later = Position {
+            leader_epoch: 5,
+            ..ending_at(30)
+        };
+        plan.written(id, 1, later);
+        assert_eq!(plan.continued_position(id), Some(ending_at(30)));
     }
 
     #[test]

@@ -62,6 +62,15 @@ impl Job {
     }
 }
 
+/// How long an update may take before its partition is left out of the requests.
+fn wait_max(shard: &Shard) -> Duration {
+    if shard.disks.all.len() > 1 {
+        WAIT_WITH_SEVERAL_DIRS
+    } else {
+        WAIT_WITH_ONE_DIR
+    }
+}
+
 impl Fetcher {
     /// Returns when each update has ended, is only being written, or its partition is left out of the requests.
     pub(super) async fn apply(
@@ -112,12 +121,7 @@ impl Fetcher {
                 Poll::Pending
             }
         });
-        let limit = if shard.disks.all.len() > 1 {
-            WAIT_WITH_SEVERAL_DIRS
-        } else {
-            WAIT_WITH_ONE_DIR
-        };
-        let (Ok(()) | Err(Elapsed)) = tasks::timeout(limit, all_ended).await;
+        let (Ok(()) | Err(Elapsed)) = tasks::timeout(wait_max(shard), all_ended).await;
         for job in jobs {
             self.detach(shard, job);
         }
@@ -129,7 +133,7 @@ impl Fetcher {
         let directory = Some(shard.disks.of(update.partition.log()));
         let own_shard = Rc::clone(&shard);
         let mut work = Box::pin(async move { update.complete(&own_shard).await });
-        if let Ok(outcome) = tasks::timeout(WAIT_WITH_ONE_DIR, &mut work).await {
+        if let Ok(outcome) = tasks::timeout(wait_max(&shard), &mut work).await {
             self.process_outcome(&shard, id, outcome);
             self.changed.notify();
         } else if request.is_some_and(|request| self.plan.borrow().accepts(id, request)) {
@@ -172,6 +176,9 @@ impl Fetcher {
         for (id, outcome) in outcomes {
             if self.plan.borrow().is_suspended(id, ticket) {
                 self.plan.borrow_mut().resume(id);
+                if outcome.is_err() && self.plan.borrow().is_pipelined() {
+                    self.want_drain(); // the request in flight may wait for longer than the backoff
+                }
                 self.process_outcome(&shard, id, outcome);
             }
         }

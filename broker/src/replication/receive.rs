@@ -18,6 +18,7 @@ use crate::partition::Partition;
 use crate::replication::fetch_size::{FetchSize, Grant, Round};
 use crate::replication::fetcher::{Fetcher, is_in_isr};
 use crate::replication::out_of_range::OffsetLookup;
+use crate::replication::plan::Position;
 use crate::replication::progress::Retry;
 use crate::replication::requests::Sent;
 use crate::replication::response::{
@@ -160,6 +161,13 @@ impl Fetcher {
             if !plan.is_pipelined() && data.error_code == ErrorCode::None.code() {
                 self.needs_full_fetch.set(true);
             }
+            return None;
+        }
+        let is_of_other_epoch =
+            |continued: Position| continued.leader_epoch != partition.leader_epoch();
+        if plan.continued_position(id).is_some_and(is_of_other_epoch) {
+            // In the new epoch the leader must check the whole log for divergence, not only the reported part.
+            plan.reset(id);
             return None;
         }
         if skips_offsets(data, partition.log().end_offset()) {

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 const RESPONSES_MAX: usize = 16;
 /// A partition has little traffic if less than this was unwritten after its last response.
 const LIGHT_BYTES_MAX: usize = 256 * 1024;
-/// The other partitions may have exceeded the limit by one response, so light ones may exceed it by two.
-const LIGHT_EXCESS_RESPONSES: usize = 2;
+/// The other partitions may have exceeded the limit by two responses.
+const LIGHT_EXCESS_RESPONSES: usize = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct Unwritten {
@@ -45,10 +45,13 @@ impl Unwritten {
 
     /// Whether the partition may have another response while its session is `excess_bytes` above its limit.
     pub(super) fn takes_more(&self, excess_bytes: usize, response_bytes_max: usize) -> bool {
-        let excess_bytes_max = if self.is_heavy {
-            0
-        } else {
+        let excess_bytes_max = if !self.is_heavy {
             LIGHT_EXCESS_RESPONSES * response_bytes_max
+        } else if self.is_empty() {
+            // It does not wait until a partition on a slower disk is written.
+            response_bytes_max
+        } else {
+            0
         };
         self.responses.len() < RESPONSES_MAX && excess_bytes <= excess_bytes_max
     }
@@ -61,15 +64,16 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     #[test]
-    fn only_a_light_partition_exceeds_the_limit_of_its_session() {
+    fn a_light_partition_may_exceed_the_limit_of_its_session_the_most() {
+        let excess_max =
+            |unwritten: &Unwritten| (0..9).rfind(|mib| unwritten.takes_more(mib * MIB, MIB));
         let mut unwritten = Unwritten::default();
         unwritten.add(0, 1000);
-        assert!(unwritten.takes_more(2 * MIB, MIB));
-        assert!(!unwritten.takes_more(2 * MIB + 1, MIB));
+        assert_eq!(excess_max(&unwritten), Some(3));
         unwritten.add(10, MIB);
+        assert_eq!(excess_max(&unwritten), Some(0));
         unwritten.remove_before(20);
-        assert!(unwritten.is_empty() && unwritten.takes_more(0, MIB));
-        assert!(!unwritten.takes_more(1, MIB));
+        assert_eq!(excess_max(&unwritten), Some(1));
     }
 
     #[test]
