@@ -18,11 +18,11 @@ use crate::journal::format::EntryHeader;
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::log::partition_dir::{has_log, repair_in_progress};
 use crate::log::producer_state::snapshot::RecoveryPoint;
-use crate::log::{Covered, OpenError, adopt_dir, covered, directory, is_full};
+use crate::log::{Covered, OpenError, adopt_dir, covered, directory};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, ExtentSlice};
-use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
+use runtime::ring::{FileOptions, Ring, WriteSync};
 
 /// Partitions that are written concurrently, so that their syncs are batched.
 const AT_ONCE: usize = 512;
@@ -42,7 +42,7 @@ struct HeldEntry {
 pub(super) struct Redo<'a> {
     workers: &'a Workers<'a>,
     recovery_inventory: &'a RecoveryInventory<'a>,
-    targets: BTreeMap<PartitionId, Target>,
+    outcome: Outcome,
     /// What was read and is not written yet.
     held: BTreeMap<PartitionId, Vec<HeldEntry>>,
     held_bytes: usize,
@@ -95,16 +95,6 @@ impl Touched {
     }
 }
 
-/// How a partition's entries are handled.
-enum Target {
-    /// The topic is deleted.
-    Deleted,
-    Touched(Touched),
-    /// Its files are unusable or its topic is unknown, so the entries are kept for the next
-    /// startup.
-    Offline(OpenError),
-}
-
 /// A partition whose directory has to be found or made.
 struct NewTarget {
     dir: PathBuf,
@@ -123,7 +113,7 @@ impl<'a> Redo<'a> {
         Self {
             workers,
             recovery_inventory,
-            targets: BTreeMap::default(),
+            outcome: Outcome::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
             held_bytes_max,
@@ -161,12 +151,13 @@ impl<'a> Redo<'a> {
     async fn add_targets(&mut self) -> io::Result<()> {
         let (mut ids, mut new) = (Vec::new(), Vec::new());
         for &id in self.held.keys() {
-            if self.targets.contains_key(&id) {
+            if self.outcome.touched.contains_key(&id) || self.outcome.offline.contains_key(&id) {
                 continue;
             }
             let Some(topic) = (self.recovery_inventory.topics.name_of)(id.topic_id) else {
-                let target = self.target_of_unknown_topic(id);
-                self.targets.insert(id, target);
+                if let Some(error) = self.error_of_unknown_topic(id) {
+                    self.outcome.offline.insert(id, error);
+                }
                 continue;
             };
             let data_dir = self.recovery_inventory.data_dir;
@@ -180,19 +171,36 @@ impl<'a> Redo<'a> {
         // One at a time on each worker: its blocking calls cannot wait for a free descriptor.
         let targets = self.workers.map(new, 1, touch).await;
         for (id, target) in ids.into_iter().zip(targets) {
-            self.targets.insert(id, target?);
+            match target {
+                Ok(touched) => drop(self.outcome.touched.insert(id, touched)),
+                Err(error) => self.take_offline(id, error)?,
+            }
         }
         Ok(())
     }
 
-    fn target_of_unknown_topic(&self, id: PartitionId) -> Target {
+    /// Lets the other partitions go on without this one, unless the error affects all of them: a lack
+    /// of space, quota, descriptors or memory.
+    fn take_offline(&mut self, id: PartitionId, error: OpenError) -> io::Result<()> {
+        match error {
+            OpenError::Io { source, .. } if error.is_shortage() => Err(source),
+            error => {
+                self.outcome.touched.remove(&id);
+                self.outcome.offline.insert(id, error);
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns `None` if the partition is deleted, so that its entries are skipped.
+    fn error_of_unknown_topic(&self, id: PartitionId) -> Option<OpenError> {
         let is_deleted = self.recovery_inventory.topics.is_deleted;
         // Deleting a partition removes it from the inventory.
         if is_deleted(id.topic_id) || !self.recovery_inventory.lists(id) {
-            return Target::Deleted;
+            return None;
         }
         let what = format!("the metadata does not know the topic {}", id.topic_id);
-        Target::Offline(OpenError::Io {
+        Some(OpenError::Io {
             path: self.recovery_inventory.data_dir.to_owned(),
             source: io::Error::new(io::ErrorKind::NotFound, what),
         })
@@ -204,8 +212,8 @@ impl<'a> Redo<'a> {
         self.held_bytes = 0;
         let (mut ids, mut writes) = (Vec::new(), Vec::new());
         for (id, held) in std::mem::take(&mut self.held) {
-            match self.targets.get_mut(&id) {
-                Some(Target::Touched(touched)) => {
+            match self.outcome.touched.get_mut(&id) {
+                Some(touched) => {
                     let Some(appends) = touched.apply(held) else {
                         continue;
                     };
@@ -214,8 +222,8 @@ impl<'a> Redo<'a> {
                     writes.push((touched.dir.clone(), appends));
                     ids.push(id);
                 }
-                Some(Target::Offline(_)) => {}
-                Some(Target::Deleted) | None => self.report.skipped_entries += held.len() as u64,
+                None if self.outcome.offline.contains_key(&id) => {}
+                None => self.report.skipped_entries += held.len() as u64,
             }
         }
         let compare = |ring: Ring, pool: ExtentPool, (dir, mut appends): (PathBuf, Appends)| async move {
@@ -228,14 +236,8 @@ impl<'a> Redo<'a> {
         };
         let results = self.workers.map(writes, AT_ONCE, write_one).await;
         for (id, written) in ids.into_iter().zip(results) {
-            match written {
-                Ok(()) => {}
-                Err((_, source)) if affects_all_partitions(&source) => return Err(source),
-                // The other partitions go on without this one.
-                Err((path, source)) => {
-                    let offline = Target::Offline(OpenError::Io { path, source });
-                    self.targets.insert(id, offline);
-                }
+            if let Err(error) = written {
+                self.take_offline(id, error)?;
             }
         }
         Ok(())
@@ -244,58 +246,39 @@ impl<'a> Redo<'a> {
     /// Writes the remaining entries.
     pub(super) async fn finish(mut self) -> io::Result<Outcome> {
         self.write_held().await?;
-        let mut outcome = Outcome::default();
-        for (id, target) in self.targets {
-            match target {
-                Target::Deleted => {}
-                Target::Touched(touched) => outcome.touched.push((id, touched)),
-                Target::Offline(error) => {
-                    outcome.offline.insert(id, error);
-                }
-            }
-        }
-        Ok(outcome)
+        Ok(self.outcome)
     }
 }
 
 /// Finds or makes the directory of a partition.
-async fn touch(ring: Ring, pool: ExtentPool, new: NewTarget) -> io::Result<Target> {
-    match try_touch(&ring, &pool, &new).await {
-        Err(source) if !affects_all_partitions(&source) => {
-            let path = new.dir;
-            Ok(Target::Offline(OpenError::Io { path, source }))
-        }
-        touched => touched,
+async fn touch(ring: Ring, pool: ExtentPool, new: NewTarget) -> Result<Touched, OpenError> {
+    let dir = &new.dir;
+    let io = OpenError::io(dir);
+    if let Some(repair_error) = repair_in_progress(&ring, dir).map_err(io)? {
+        return Err(repair_error);
     }
-}
-
-async fn try_touch(ring: &Ring, pool: &ExtentPool, new: &NewTarget) -> io::Result<Target> {
-    let dir = new.dir.clone();
-    if let Some(repair_error) = repair_in_progress(ring, &dir)? {
-        return Ok(Target::Offline(repair_error));
+    if new.is_listed && !has_log(&ring, dir, new.topic_id).map_err(io)? {
+        return Err(OpenError::Missing { path: dir.clone() });
     }
-    if new.is_listed && !has_log(ring, &dir, new.topic_id)? {
-        return Ok(Target::Offline(OpenError::Missing { path: dir }));
-    }
-    adopt_dir(ring, pool, &dir, new.topic_id).await?;
-    Ok(Target::Touched(Touched {
-        covered: covered(ring, &dir).await?,
-        dir,
+    let adopted = adopt_dir(&ring, &pool, dir, new.topic_id).await;
+    adopted.map_err(io)?;
+    Ok(Touched {
+        dir: dir.clone(),
+        covered: covered(&ring, dir).await.map_err(io)?,
         has_appends: false,
         durable: DurableEnd::default(),
-    }))
+    })
 }
 
 /// Durably writes the entries of one partition and syncs its directory. An error includes the path
 /// that failed.
-async fn write(ring: &Ring, dir: &Path, appends: &Appends) -> Result<(), (PathBuf, io::Error)> {
+async fn write(ring: &Ring, dir: &Path, appends: &Appends) -> Result<(), OpenError> {
     for entries in appends.chunk_by(|(a, _), (b, _)| a.segment_base == b.segment_base) {
         let path = directory::segment_path(dir, entries[0].0.segment_base);
         let written = write_segment(ring, &path, entries).await;
-        written.map_err(|error| (path, error))?;
+        written.map_err(OpenError::io(&path))?;
     }
-    let synced = ring.sync_dir(dir).await;
-    synced.map_err(|error| (dir.to_owned(), error))
+    ring.sync_dir(dir).await.map_err(OpenError::io(dir))
 }
 
 async fn write_segment(
@@ -317,11 +300,7 @@ async fn write_segment(
 /// The partitions that the journals mention: what was replayed, and what could not be.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
-    pub(super) touched: Vec<(PartitionId, Touched)>,
+    pub(super) touched: BTreeMap<PartitionId, Touched>,
+    /// Their files are unusable or their topics are unknown, so the entries are kept for the next startup.
     pub(super) offline: BTreeMap<PartitionId, OpenError>,
-}
-
-/// Whether an error affects all partitions: a lack of space, quota, descriptors or memory.
-pub(super) fn affects_all_partitions(error: &io::Error) -> bool {
-    is_full(error) || is_shortage(error)
 }
