@@ -93,10 +93,9 @@ impl JournalScan {
             if position - self.journal.superblock.live_start >= region {
                 continue;
             }
-            if let Some(commit) = self
-                .commit_at(position % region, self.journal.sequence)
-                .await?
-            {
+            let sequence = self.journal.sequence;
+            let is_next = |found| found == sequence;
+            if let Some(commit) = self.commit_at(position % region, is_next).await? {
                 self.journal.position = position + commit.header.padded_bytes();
                 self.journal.sequence += 1;
                 let offsets = position % region..position % region + commit.header.padded_bytes();
@@ -125,21 +124,15 @@ impl JournalScan {
             if self.scanned.iter().any(|lap| lap.contains(&region_offset)) {
                 continue;
             }
-            let Some(header) = self.header_at(region_offset).await? else {
+            let sequence = self.journal.sequence;
+            let later = self.commit_at(region_offset, |found| found > sequence);
+            let Some(ScannedCommit { header, .. }) = later.await? else {
                 continue;
             };
-            if header.sequence <= self.journal.sequence
-                || self
-                    .commit_at(region_offset, header.sequence)
-                    .await?
-                    .is_none()
-            {
-                continue;
-            }
-            if header.confirms(self.journal.sequence) {
+            if header.confirms(sequence) {
                 return Err(RecoveryError::CorruptJournal {
                     path: self.journal.path.clone(),
-                    sequence: self.journal.sequence,
+                    sequence,
                     later: header.sequence,
                 });
             }
@@ -149,17 +142,19 @@ impl JournalScan {
         Ok(())
     }
 
-    /// Reads the commit at region offset `region_offset`, if it is valid and has this sequence.
+    /// Reads the commit at region offset `region_offset`, if it is valid and its sequence is `wanted`.
     async fn commit_at(
         &mut self,
         region_offset: u64,
-        sequence: u64,
+        wanted: impl Fn(u64) -> bool,
     ) -> Result<Option<ScannedCommit>, RecoveryError> {
-        let Some(header) = self.header_at(region_offset).await? else {
+        let incarnation = self.journal.superblock.incarnation;
+        let header = CommitHeader::parse(&self.at(region_offset, PAGE_BYTES).await?, incarnation);
+        let Some(header) = header else {
             return Ok(None);
         };
         let inside = region_offset + header.padded_bytes() <= self.journal.superblock.region_bytes;
-        if header.sequence != sequence || !inside {
+        if !wanted(header.sequence) || !inside {
             return Ok(None);
         }
         let bytes = self.at(region_offset, header.padded_bytes()).await?;
@@ -168,49 +163,24 @@ impl JournalScan {
             .then_some(ScannedCommit { header, bytes }))
     }
 
-    async fn header_at(
-        &mut self,
-        region_offset: u64,
-    ) -> Result<Option<CommitHeader>, RecoveryError> {
-        let page = self.at(region_offset, PAGE_BYTES).await?;
-        Ok(CommitHeader::parse(
-            &page,
-            self.journal.superblock.incarnation,
-        ))
-    }
-
     /// Reads bytes of the region, with readahead.
     async fn at(&mut self, region_offset: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
         let (start, window) = &self.window;
         if region_offset < *start || region_offset + bytes > start + window.len() as u64 {
             let ahead = WINDOW_BYTES.min(self.journal.superblock.region_bytes - region_offset);
-            self.window = (
-                region_offset,
-                self.read(region_offset, bytes.max(ahead)).await?,
-            );
+            let length = to_usize(bytes.max(ahead));
+            let block = self.pool.allocate(length);
+            let position = SUPERBLOCKS_BYTES + region_offset;
+            let file = &self.journal.file;
+            let read = self.ring.read_at(file, block, length, position).await;
+            let read = read.map_err(RecoveryError::io(&self.journal.path))?;
+            self.window = (region_offset, read.freeze());
         }
         let (start, window) = &self.window;
         let from = to_usize(region_offset - start);
         // Shorter where the file ends before its region does.
         let upto = window.len().min(from + to_usize(bytes));
         Ok(window.slice(from..upto))
-    }
-
-    async fn read(&self, region_offset: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
-        let bytes = to_usize(bytes);
-        let block = self.pool.allocate(bytes);
-        let read = self
-            .ring
-            .read_at(
-                &self.journal.file,
-                block,
-                bytes,
-                SUPERBLOCKS_BYTES + region_offset,
-            )
-            .await;
-        Ok(read
-            .map_err(RecoveryError::io(&self.journal.path))?
-            .freeze())
     }
 }
 
