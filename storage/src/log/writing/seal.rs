@@ -6,18 +6,8 @@ use std::rc::Rc;
 
 use crate::log::Log;
 use crate::log::producer_state::snapshot::RecoveryPoint;
-use crate::log::segment::{PageWrite, Stage};
+use crate::log::segment::Stage;
 use crate::log::writing::checkpoint::{PointFiles, offline_error};
-use crate::log::writing::disk::SegmentWriter;
-
-/// What sealing a segment writes.
-struct Complete {
-    writer: Rc<SegmentWriter>,
-    bytes: u64,
-    end_offset: i64,
-    files: PointFiles,
-    rest: Option<PageWrite>,
-}
 
 impl Log {
     /// Seals the complete segments in a task of its own.
@@ -66,15 +56,32 @@ impl Log {
                     .is_none_or(|segment| segment.pending() == 0)
         };
         self.changed.until(gathered).await;
-        let complete = self.take_complete(base).ok_or_else(offline_error)?;
-        let Complete { writer, bytes, .. } = complete;
-        self.write_out(base, bytes, &writer, complete.rest).await?;
+        if self.state.borrow().failed {
+            return Err(offline_error());
+        }
+        let writer = self.writer(base);
+        let end_offset = self.end_of_segment(base);
+        let (bytes, files, rest) = {
+            let mut state = self.state.borrow_mut();
+            let segment = state.by_base_mut(base).ok_or_else(offline_error)?;
+            let Stage::Closing { snapshot, .. } = &segment.stage else {
+                return Err(offline_error());
+            };
+            let mut files = PointFiles::new(snapshot.clone(), segment);
+            let index_end = segment.index.encode_end(end_offset, base);
+            files.index.bytes.extend(index_end);
+            (segment.appended, files, segment.take_rest(&self.store.pool))
+        };
+        if rest.is_some() {
+            writer.begin_rest();
+        }
+        self.write_out(base, bytes, &writer, rest).await?;
         if let Err(error) = writer.finish(&self.store, bytes).await {
             self.fail(&format!("sync of segment {base}: {error}"));
             return Err(error);
         }
-        let point = RecoveryPoint::at_roll(complete.end_offset);
-        self.save_point(base, &point, &complete.files).await?;
+        let point = RecoveryPoint::at_roll(end_offset);
+        self.save_point(base, &point, &files).await?;
         if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
             let max_timestamp = segment.index.max_timestamp();
             segment.stage = Stage::Sealed {
@@ -86,32 +93,5 @@ impl Log {
         self.retry_block_eviction();
         self.check_invariants();
         Ok(())
-    }
-
-    fn take_complete(&self, base: i64) -> Option<Complete> {
-        let mut state = self.state.borrow_mut();
-        if state.failed {
-            return None;
-        }
-        let writer = self.writer_in(&mut state, base);
-        let end_offset = state.end_of(state.segment_of(base));
-        let segment = state.by_base_mut(base)?;
-        let Stage::Closing { snapshot, .. } = &segment.stage else {
-            return None;
-        };
-        let mut files = PointFiles::new(snapshot.clone(), segment);
-        let index_end = segment.index.encode_end(end_offset, base);
-        files.index.bytes.extend(index_end);
-        let rest = segment.take_rest(&self.store.pool);
-        if rest.is_some() {
-            writer.begin_rest();
-        }
-        Some(Complete {
-            writer,
-            bytes: segment.appended,
-            end_offset,
-            files,
-            rest,
-        })
     }
 }
