@@ -263,8 +263,16 @@ impl Log {
         let _using = self.dir.enter()?;
         let is_sealed = base != point.segment_base;
         let file_bytes = is_sealed.then(|| index.position + index.bytes.len() as u64);
-        self.save_index(base, index, file_bytes).await?;
-        self.save_aborted(base, aborted).await?;
+        let [_, index_path, aborted_path] = directory::segment_files(&self.dir.path, base);
+        self.save_entries(&index_path, index, file_bytes).await?;
+        if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
+            segment.index_saved = index.entries_count;
+        }
+        self.save_entries(&aborted_path, aborted, None).await?;
+        if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
+            segment.aborted_saved = aborted.entries_count;
+            segment.evict_indexes();
+        }
         let has_epochs = self.save_epochs().await?;
         if has_epochs || index.is_new() || aborted.is_new() {
             // Recovery does not rescan what a recovery point covers, so these files must be durable
@@ -322,32 +330,7 @@ impl Log {
         Ok(())
     }
 
-    /// Appends entries to a segment's index file, and truncates it to `file_bytes` if given.
-    pub(in crate::log) async fn save_index(
-        &self,
-        base: i64,
-        part: &IndexPart,
-        file_bytes: Option<u64>,
-    ) -> io::Result<()> {
-        let path = directory::index_path(&self.dir.path, base);
-        self.save_entries(&path, part, file_bytes).await?;
-        if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
-            segment.index_saved = part.entries_count;
-        }
-        Ok(())
-    }
-
-    /// Appends entries to a segment's transaction index file.
-    pub(in crate::log) async fn save_aborted(&self, base: i64, part: &IndexPart) -> io::Result<()> {
-        let path = directory::txn_index_path(&self.dir.path, base);
-        self.save_entries(&path, part, None).await?;
-        if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
-            segment.aborted_saved = part.entries_count;
-            segment.evict_indexes();
-        }
-        Ok(())
-    }
-
+    /// Appends entries to one of a segment's index files, and truncates it to `file_bytes` if given.
     async fn save_entries(
         &self,
         path: &Path,
