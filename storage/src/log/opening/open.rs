@@ -6,7 +6,6 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use async_lock::SemaphoreGuardArc;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::cleanup::swap;
@@ -62,7 +61,6 @@ pub(crate) struct Loaded {
     durable: DurableEnd,
     /// Transactions whose markers were scanned.
     unsettled: Unsettled,
-    _turn: Option<SemaphoreGuardArc>,
 }
 
 /// A segment that was scanned.
@@ -137,22 +135,14 @@ impl Log {
     }
 }
 
-/// Loads a partition's directory and makes its files consistent with the result.
+/// Reads what a partition's directory holds, scans what the recovery point does not cover, and makes
+/// the files consistent with the result.
 pub(in crate::log) async fn load_state(
     store: &Store,
     dir: &Path,
     rules: &LoadRules,
 ) -> Result<State, OpenError> {
-    let io = OpenError::io(dir);
     let load_time_ms = store.producer_limit.load_time_ms();
-    let mut loaded = load(store, dir, rules).await?;
-    loaded.producers.estimate_last_writes(load_time_ms);
-    let loaded = loaded.settle(store, dir).await.map_err(io)?;
-    loaded.into_state(store, dir).await.map_err(io)
-}
-
-/// Reads what a partition's directory holds and scans what the recovery point does not cover.
-async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, OpenError> {
     let ring = &store.ring;
     let io = OpenError::io(dir);
     if let Some(repair_error) = repair_in_progress(ring, dir).map_err(io)? {
@@ -164,7 +154,7 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     let (mut bases, snapshots) = list(ring, dir).map_err(io)?;
     let kept = bases.partition_point(|base| *base <= offsets.log_start);
     let first_kept = bases.get(kept.saturating_sub(1)).copied();
-    let turn = store
+    let _turn = store
         .producer_limit
         .turn_to_load(snapshot_bytes(ring, dir, &snapshots))
         .await;
@@ -213,13 +203,14 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
         first_kept,
         durable,
         unsettled: Unsettled::default(),
-        _turn: turn,
     };
     loaded.scan_from(store, dir, unscanned, rules).await?;
     loaded.epochs.truncate_from_end(loaded.end_offset);
     loaded.drop_deleted();
     loaded.epochs.truncate_from_start(offsets.earliest());
-    Ok(loaded)
+    loaded.producers.estimate_last_writes(load_time_ms);
+    let loaded = loaded.settle(store, dir).await.map_err(io)?;
+    loaded.into_state(store, dir).await.map_err(io)
 }
 
 /// Makes sure that a scan starts with the state of the records that only the remote tier has.
