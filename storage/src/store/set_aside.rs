@@ -1,6 +1,6 @@
 //! Takes a partition's files out of use without deleting them, so that its log can start again from another replica. Shell.
 //!
-//! A restart must not replay entries of the old log into the new one, so the order is fixed: [`Log::shut_down`],
+//! A restart must not replay entries of the old log into the new one, so the order is fixed: [`crate::log::Log::shut_down`],
 //! [`Store::release_entries`], [`Store::detach_salvaged_entries`], [`Store::set_aside`]. A crash in between leaves the old
 //! directory, or none.
 
@@ -9,11 +9,10 @@ use std::path::{Path, PathBuf};
 
 use super::Store;
 use crate::journal::format::EntryHeader;
+use crate::log::LogId;
 use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX, SALVAGE_EXTENSION};
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
-use crate::log::repair::incomplete;
-use crate::log::{Log, LogId};
 use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
 use runtime::ring::if_there;
@@ -57,22 +56,6 @@ impl Store {
     /// The path of a partition's directory in this store.
     pub(crate) fn path_of(&self, id: &LogId) -> PathBuf {
         directory::partition_path(&self.options.data_dir, &id.topic, id.partition)
-    }
-
-    /// Whether a partition has files here that carry the marker of an incomplete replica.
-    ///
-    /// # Errors
-    /// Its directory cannot be read.
-    pub fn is_incomplete(&self, id: &LogId) -> io::Result<bool> {
-        Ok(incomplete::is_marked(&self.ring, &self.path_of(id))? && Log::exists(self, id))
-    }
-
-    /// Removes that marker durably.
-    ///
-    /// # Errors
-    /// As [`incomplete::unmark`].
-    pub async fn accept_incomplete(&self, id: &LogId) -> io::Result<()> {
-        incomplete::unmark(&self.ring, &self.path_of(id)).await
     }
 
     /// The size of a partition's segments here, also if its log cannot be opened.

@@ -6,38 +6,39 @@
 //! for the operator.
 
 use std::io;
-use std::path::Path;
 
-use runtime::ring::Ring;
-
-use crate::log::Log;
 use crate::log::directory::CORRUPT_FILE;
 use crate::log::partition_dir::size_of_file;
+use crate::log::{Log, LogId};
+use crate::store::Store;
 
 /// The marker's name in a partition's directory.
 pub const FILE: &str = "incomplete-replica";
 
-/// Whether a partition's directory has the marker. A directory that does not exist has none.
-///
-/// # Errors
-/// The directory cannot be read.
-pub fn is_marked(ring: &Ring, partition_dir: &Path) -> io::Result<bool> {
-    Ok(size_of_file(ring, &partition_dir.join(FILE))?.is_some())
-}
-
-/// Durably removes the marker, if there is one, together with the marker of the corruption that the
-/// repair removed.
-///
-/// # Errors
-/// The marker cannot be removed, or the directory cannot be synced.
-pub async fn unmark(ring: &Ring, partition_dir: &Path) -> io::Result<()> {
-    if !is_marked(ring, partition_dir)? {
-        return Ok(());
+impl Store {
+    /// Whether a partition has files here that carry the marker.
+    ///
+    /// # Errors
+    /// Its directory cannot be read.
+    pub fn is_incomplete(&self, id: &LogId) -> io::Result<bool> {
+        let marker = self.path_of(id).join(FILE);
+        Ok(size_of_file(&self.ring, &marker)?.is_some() && Log::exists(self, id))
     }
-    ring.unlink_if_there(&partition_dir.join(CORRUPT_FILE))
-        .await?;
-    ring.unlink_if_there(&partition_dir.join(FILE)).await?;
-    ring.sync_dir(partition_dir).await
+
+    /// Durably removes the marker, if there is one, together with the marker of the corruption that the
+    /// repair removed.
+    ///
+    /// # Errors
+    /// The marker cannot be removed, or the directory cannot be synced.
+    pub async fn accept_incomplete(&self, id: &LogId) -> io::Result<()> {
+        let dir = self.path_of(id);
+        if size_of_file(&self.ring, &dir.join(FILE))?.is_none() {
+            return Ok(());
+        }
+        self.ring.unlink_if_there(&dir.join(CORRUPT_FILE)).await?;
+        self.ring.unlink_if_there(&dir.join(FILE)).await?;
+        self.ring.sync_dir(&dir).await
+    }
 }
 
 impl Log {
