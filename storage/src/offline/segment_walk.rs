@@ -35,7 +35,6 @@ pub struct SegmentWalk<'a> {
     offsets_below: i64,
     window_start: u64,
     window: Vec<u8>,
-    is_over: bool,
 }
 
 impl<'a> SegmentWalk<'a> {
@@ -55,7 +54,6 @@ impl<'a> SegmentWalk<'a> {
             offsets_below,
             window_start: 0,
             window: Vec::new(),
-            is_over: false,
         }
     }
 
@@ -64,7 +62,7 @@ impl<'a> SegmentWalk<'a> {
     /// # Errors
     /// A journal cannot be read. Pages of the segment itself that cannot be read are a hole.
     pub fn next_piece(&mut self) -> io::Result<Option<Piece>> {
-        if self.is_over || self.scan.position() >= self.end {
+        if self.scan.position() >= self.end {
             return Ok(None);
         }
         let mut needed = BATCH_HEADER_BYTES;
@@ -152,17 +150,13 @@ impl<'a> SegmentWalk<'a> {
         let first_offset = self.scan.next_offset();
         let behind = self.next_valid_batch(position)?;
         let end = behind.map_or(self.end, |(position, _)| position);
-        match behind {
-            Some((position, header)) => {
-                self.scan = TailScan::new(position, header.base_offset, self.gaps_below);
-            }
-            None => self.is_over = true,
-        }
+        let next_offset = behind.map(|(_, header)| header.base_offset);
+        self.scan = TailScan::new(end, next_offset.unwrap_or(first_offset), self.gaps_below);
         Ok(Piece::Hole(Hole {
             position,
             bytes: end - position,
             first_offset,
-            next_offset: behind.map(|(_, header)| header.base_offset),
+            next_offset,
             reason,
         }))
     }
