@@ -85,7 +85,6 @@ pub(crate) fn repair_in_progress(ring: &Ring, dir: &Path) -> io::Result<Option<O
     let reason = ring.read_file_if_there(&dir.join(DAMAGED_FILE))?;
     Ok(reason.map(|reason| OpenError::RepairInProgress {
         path: dir.to_owned(),
-        marker: DAMAGED_FILE,
         reason: String::from_utf8_lossy(&reason).into_owned(),
     }))
 }

@@ -11,8 +11,14 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     let has_work = |store: &Store| !store.to_flush.borrow().is_empty();
     while let Some(store) = wait_for_work(&store, &events.flush, has_work).await {
         let next = store.to_flush.borrow_mut().pop_front();
-        if let Some(log) = next {
-            store.flush(&log).await;
+        if let Some(log) = next
+            && let Some((segment_base, write)) = log.take_flush()
+        {
+            if log.write_pages(segment_base, &write, Purpose::Flush).await {
+                // The log may have more pages by now.
+                store.list_for_flush(&log);
+            }
+            store.memory.release();
         }
     }
 }
@@ -25,16 +31,5 @@ impl Store {
         }
         self.to_flush.borrow_mut().push_back(Rc::clone(log));
         self.events.flush.notify();
-    }
-
-    async fn flush(&self, log: &Rc<Log>) {
-        let Some((segment_base, write)) = log.take_flush() else {
-            return;
-        };
-        if log.write_pages(segment_base, &write, Purpose::Flush).await {
-            // The log may have more pages by now.
-            self.list_for_flush(log);
-        }
-        self.memory.release();
     }
 }

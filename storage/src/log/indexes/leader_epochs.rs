@@ -137,9 +137,7 @@ impl LeaderEpochs {
             return Err(EpochFileError::UnknownVersion);
         }
         let count: Option<usize> = lines.next().and_then(|line| line.trim().parse().ok());
-        let Some(count) = count else {
-            return Err(EpochFileError::Corrupt { line: 2 });
-        };
+        let count = count.ok_or(EpochFileError::Corrupt { line: 2 })?;
         let mut epochs = Self::default();
         for (index, line) in lines.enumerate() {
             let corrupt = EpochFileError::Corrupt { line: index + 3 };

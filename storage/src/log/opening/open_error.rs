@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use crate::log::directory::DAMAGED_FILE;
 use crate::log::indexes::index_files::is_invalid;
 use crate::log::is_full;
 use crate::log::opening::tail_scan::DurableDataLost;
@@ -30,12 +31,8 @@ pub enum OpenError {
     #[error("{path} lacks records that only a salvage file has: restart the broker to replay them")]
     NeedsRecovery { path: PathBuf },
     /// A repair is in progress; the next `millrace log repair` finishes it.
-    #[error("{path}: refused since {marker} was written: {reason}")]
-    RepairInProgress {
-        path: PathBuf,
-        marker: &'static str,
-        reason: String,
-    },
+    #[error("{path}: refused since {DAMAGED_FILE} was written: {reason}")]
+    RepairInProgress { path: PathBuf, reason: String },
 }
 
 impl OpenError {
