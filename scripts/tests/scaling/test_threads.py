@@ -69,7 +69,8 @@ def test_a_broker_at_its_thread_limit_replicates_and_serves(cluster, shards):
         produce(
             connection, [1], framed_batch(gzip.compress(encode_records([bytes(6 * MIB)], None)), 1, GZIP, (-1, -1, -1))
         )
-    assert node.metric("millrace_memory_bytes", use="tail") > 0
+    # The shards report their memory at intervals.
+    wait_until(lambda: node.metric("millrace_memory_bytes", use="tail") > 0, "the metrics show the records in memory")
 
 
 @each_shard_count
