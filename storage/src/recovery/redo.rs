@@ -182,14 +182,14 @@ impl<'a> Redo<'a> {
     /// Lets the other partitions go on without this one, unless the error affects all of them: a lack
     /// of space, quota, descriptors or memory.
     fn take_offline(&mut self, id: PartitionId, error: OpenError) -> io::Result<()> {
-        match error {
-            OpenError::Io { source, .. } if error.is_shortage() => Err(source),
-            error => {
-                self.outcome.touched.remove(&id);
-                self.outcome.offline.insert(id, error);
-                Ok(())
-            }
+        if error.is_shortage()
+            && let OpenError::Io { source, .. } = error
+        {
+            return Err(source);
         }
+        self.outcome.touched.remove(&id);
+        self.outcome.offline.insert(id, error);
+        Ok(())
     }
 
     /// Returns `None` if the partition is deleted, so that its entries are skipped.
