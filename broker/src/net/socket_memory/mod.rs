@@ -56,16 +56,21 @@ fn budget_of(settings: &Settings, shards: usize) -> SocketBudget {
 pub(super) fn register(connection: &Connection) {
     connections_changed(&connection.shard);
     if !is_exempt(connection) {
-        let is_limited = monitor::is_short()
-            && connection
-                .shard
-                .settings
-                .sockets
-                .receive_buffer_bytes
-                .is_none();
+        let is_limited = begins_limited(&connection.shard);
         let registration = Registration::new(&connection.socket, connection.peer, is_limited);
         connection.buffers.registration.set(registration);
     }
+}
+
+/// Whether the receive buffer of a new connection must not grow until the monitor has seen that it has no backlog. A buffer
+/// can reach its largest size before the monitor's next check.
+fn begins_limited(shard: &Shard) -> bool {
+    let connections = shard.clients.connections.borrow().len();
+    let could_fill_cgroup = host::memory::socket_room() < usize::MAX
+        && !shard.clients.sockets.budget.fits_grown(connections)
+        && options::can_lock();
+    let is_automatic = shard.settings.sockets.receive_buffer_bytes.is_none();
+    is_automatic && (monitor::is_short() || could_fill_cgroup)
 }
 
 pub(super) fn connections_changed(shard: &Shard) {

@@ -3,7 +3,8 @@
 
 use std::io;
 use std::net::Shutdown;
-use std::os::fd::{AsRawFd as _, BorrowedFd};
+use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd};
+use std::sync::LazyLock;
 
 use libc::{c_int, socklen_t};
 use socket2::{Domain, SockRef, Socket, Type};
@@ -49,6 +50,17 @@ pub(super) fn explicit_bytes_max() -> io::Result<usize> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.set_recv_buffer_size(c_int::MAX as usize)?;
     socket.recv_buffer_size()
+}
+
+/// Whether the kernel can stop the growth of a buffer, and resume it later.
+pub(super) fn can_lock() -> bool {
+    static CAN_LOCK: LazyLock<bool> = LazyLock::new(|| {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None);
+        socket.is_ok_and(|socket| {
+            get::<c_int, 1>(socket.as_fd(), libc::SOL_SOCKET, SO_BUF_LOCK).is_ok()
+        })
+    });
+    *CAN_LOCK
 }
 
 /// Keeps the receive buffer at its size. An older kernel needs an explicit size for that, and this returns false if the
@@ -135,8 +147,6 @@ fn set(stream: BorrowedFd<'_>, option: c_int, value: c_int) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::fd::AsFd as _;
-
     use super::*;
 
     #[test]

@@ -56,7 +56,7 @@ impl Registration {
         let open = Mutex::new(Some((descriptor.as_raw_fd(), buffer)));
         let listed = Arc::new(ListedSocket { peer, open });
         NEW_SOCKETS.push(Arc::clone(&listed));
-        if NEW_SOCKETS.len() >= NEW_SOCKETS_MAX {
+        if is_limited || NEW_SOCKETS.len() >= NEW_SOCKETS_MAX {
             monitor::wake();
         }
         Some(Self {

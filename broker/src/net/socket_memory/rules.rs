@@ -13,6 +13,8 @@ const LARGE_QUEUE_BYTES: usize = 32 << 10;
 /// The budget is `millrace.memory.bytes` divided by this, and unsent bytes get half as much. Together that is about half
 /// of what the default limit leaves to the kernel.
 const RECEIVE_DIVISOR: u64 = 8;
+/// The default maximum of `net.ipv4.tcp_rmem`.
+const GROWN_BUFFER_BYTES: usize = 6 << 20;
 /// A backlog has ended when this many checks in a row have not found it.
 const DRAINED_CHECKS: u8 = 20;
 /// While only the kernel's own count shows a shortage, each check frees what the broker holds divided by this.
@@ -36,6 +38,11 @@ impl SocketBudget {
         let share = self.bytes / 2 / self.shards / connections.max(1);
         let share = u32::try_from(share).unwrap_or(u32::MAX);
         1 << share.clamp(UNSENT_BYTES_MIN, UNSENT_BYTES_MAX).ilog2()
+    }
+
+    /// Whether so many connections of a shard stay within its share even if all their receive buffers grow.
+    pub(super) fn fits_grown(self, connections: usize) -> bool {
+        connections <= self.bytes / self.shards / GROWN_BUFFER_BYTES
     }
 
     /// The bytes that must be freed by closing connections. `room` is what the cgroup has for sockets.
