@@ -158,6 +158,7 @@ impl Assembly<'_> {
         let placement = placer.place(self.image, &change);
         let relaxed_topics = self.open_relaxed_topics();
         relaxed_topics.update(self.image, &change, settings.durability);
+        let condition = crate::watchdog::BrokerCondition::new(stores.len(), self.dirs.len());
         let shard = |(index, stores)| {
             let parts = Parts {
                 ring: self.ring.clone(),
@@ -169,6 +170,7 @@ impl Assembly<'_> {
                 broker_epoch: self.broker_epoch,
                 relaxed_topics: Arc::clone(&relaxed_topics),
                 unrecovered: Arc::clone(&fenced),
+                condition: Arc::clone(&condition),
                 security: Arc::clone(&security),
             };
             let shard = Rc::new(Shard::new(index, Arc::clone(settings), parts));

@@ -20,6 +20,7 @@ mod simulation;
 mod startup;
 mod tiering;
 mod txn;
+mod watchdog;
 
 use host::memory::Allocator;
 use runtime::heap::Counting;

@@ -53,6 +53,7 @@ use crate::shard::mailbox::Lanes;
 use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
+use crate::watchdog::{self, BrokerCondition, Watchdog};
 use crate::{balancer, disks, tiering};
 
 /// The memory that recovery may keep pooled. It is freed before the shards start.
@@ -88,13 +89,10 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let monitor = shards.monitor(&settings, &security);
     let serve_http = |socket| http::start(&settings, socket, Arc::clone(&monitor));
     let http = http.map(serve_http).transpose()?;
-    let is_controller = |listener: &Listener| listener.controller;
-    if settings.listeners.iter().any(is_controller) {
-        raise_format(&settings.data_dir, Format::InCluster)?;
-    }
+    raise_format_if_in_cluster(&settings)?;
     let mut should_stop = || fatal.is_raised() || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
-    let options = observer_options(&settings, &security, &shards.dirs, &fatal);
+    let options = observer_options(&settings, &security, &shards, &fatal);
     let link = link_to_cluster(&settings, options, sockets, &shards, &mut should_stop)?;
     fatal.check()?;
     let Some(mut link) = link else {
@@ -110,8 +108,10 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let (io, lanes) = (shards.io.clone(), Arc::clone(&shards.lanes));
     let background = Background::start(&settings, &locks[0], remote)?;
     let relaxed_topics = Arc::clone(&shards.relaxed_topics);
+    let (condition, dirs) = (Arc::clone(&shards.condition), Arc::clone(&shards.dirs));
     let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
+    let watchdog = start_watchdog(&settings, (condition, dirs), &link, &listeners)?;
     balancer::start(&settings, &security, &link, &lanes);
     if link.serve(should_stop)? {
         lanes.send(ACCEPTOR, move |shard| run::accept(shard, listeners));
@@ -134,9 +134,38 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     if !fatal.is_raised() {
         link.controlled_shutdown(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
     }
+    drop(watchdog);
     link.stop(stop(&lanes, threads, &relaxed_topics));
     tracing::info!("stopped");
     fatal.check()
+}
+
+/// Other nodes can join a node that has a controller listener.
+fn raise_format_if_in_cluster(settings: &Settings) -> anyhow::Result<()> {
+    if settings
+        .listeners
+        .iter()
+        .any(|listener| listener.controller)
+    {
+        raise_format(&settings.data_dir, Format::InCluster)?;
+    }
+    Ok(())
+}
+
+/// A controller without a broker needs none.
+fn start_watchdog(
+    settings: &Settings,
+    (condition, dirs): (Arc<BrokerCondition>, LogDirs),
+    link: &ClusterLink,
+    listeners: &[(usize, TcpListener)],
+) -> anyhow::Result<Option<watchdog::thread::Running>> {
+    if !settings.cluster.has_broker {
+        return Ok(None);
+    }
+    let controller = link.local_controller();
+    let watchdog = Watchdog::new(settings, condition, dirs, controller, clock::monotonic());
+    let running = watchdog::thread::start(watchdog, settings, listeners);
+    Ok(Some(running.context("cannot start the watchdog")?))
 }
 
 /// Raises the resource limits as far as permitted. A shortfall is a warning only if it constrains this broker.
@@ -330,6 +359,7 @@ impl Background {
 /// The shards' threads with their rings, before they serve.
 struct Shards {
     dirs: LogDirs,
+    condition: Arc<BrokerCondition>,
     relaxed_topics: Arc<RelaxedTopics>,
     startup_logs: StartupLogs,
     lanes: Arc<Lanes<Shard>>,
@@ -383,6 +413,7 @@ impl Shards {
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
             relaxed_topics: Arc::new(RelaxedTopics::open(&settings.data_dir, &dirs)),
+            condition: BrokerCondition::new(threads.len(), dirs.len()),
             dirs,
             startup_logs: StartupLogs::default(),
             lanes,
@@ -401,6 +432,7 @@ impl Shards {
             Arc::clone(&self.lanes),
             driver.to_owned(),
             Arc::clone(&self.dirs),
+            Arc::clone(&self.condition),
         ))
     }
 
@@ -426,6 +458,7 @@ impl Shards {
                 own_controller: link.local_controller(),
                 broker_epoch: link.lifecycle.broker_epoch(),
                 relaxed_topics: Arc::clone(&self.relaxed_topics),
+                condition: Arc::clone(&self.condition),
                 cleaner: background.cleaner.clone(),
                 scrubber: background.scrubber.clone(),
                 unrecovered: Arc::clone(&fenced),
@@ -577,13 +610,14 @@ fn link_to_cluster(
 fn observer_options(
     settings: &Settings,
     security: &SharedSecurity,
-    dirs: &LogDirs,
+    shards: &Shards,
     fatal: &Fatal,
 ) -> LinkOptions {
     LinkOptions {
         node_id: settings.node_id,
         data_dir: settings.data_dir.clone(),
-        dirs: Arc::clone(dirs),
+        dirs: Arc::clone(&shards.dirs),
+        liveness: Arc::clone(&shards.condition.liveness),
         cluster: settings.cluster.clone(),
         endpoints: endpoints(settings.client_listeners()),
         controllers: controller_endpoints(settings),

@@ -11,6 +11,8 @@ pub struct ReplicationSettings {
     pub listener: String,
     /// How long a follower may lag before it is removed from the ISR.
     pub lag_max: Duration,
+    /// A replica that delays its partition goes on standby.
+    pub has_sick_standby: bool,
     /// How long a follower's fetch waits at the leader.
     pub fetch_wait_max: Duration,
     pub fetch_bytes_min: i32,
@@ -54,6 +56,7 @@ impl ReplicationSettings {
         Self {
             listener: listener(read.layers),
             lag_max: read.duration("replica.lag.time.max.ms"),
+            has_sick_standby: read.bool("millrace.sick.replica.standby.enable"),
             fetch_wait_max: read.duration("replica.fetch.wait.max.ms"),
             fetch_bytes_min: read.i32("replica.fetch.min.bytes"),
             fetch_bytes_max: read.i32("replica.fetch.max.bytes"),

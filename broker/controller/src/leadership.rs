@@ -12,6 +12,9 @@ use protocol::types::Uuid;
 
 use crate::replication_rules::brokers_in_maintenance;
 
+/// A single in-sync replica has no redundancy, whatever `min.insync.replicas` allows.
+const ISR_SIZE_MIN: usize = 2;
+
 /// The first is the best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Preference {
@@ -19,7 +22,7 @@ pub(crate) enum Preference {
     InMaintenance,
     /// It accepts writes, but some of its records cannot be read.
     Corrupt,
-    /// Its disk is full or hangs, so it may serve only reads.
+    /// Its disk is full or hangs, so it may serve only reads, or it is sick and would delay every write.
     Standby,
 }
 
@@ -98,6 +101,21 @@ pub fn intact_successor(
     broker: i32,
 ) -> Option<i32> {
     successor(image, partition, broker).filter(|id| !is_corrupt(image, partition, *id))
+}
+
+/// Whether the ISR has enough members that accept writes without the replica of `broker`.
+#[must_use]
+pub fn can_be_spared(
+    image: &ClusterImage,
+    partition: &PartitionImage,
+    broker: i32,
+    min_isr: usize,
+) -> bool {
+    let accepts_writes = |id: i32| {
+        recorded_preference(image, partition, id).is_some_and(|found| found < Preference::Standby)
+    };
+    let others = partition.isr.iter().filter(|id| **id != broker);
+    others.filter(|id| accepts_writes(**id)).count() >= min_isr.max(ISR_SIZE_MIN)
 }
 
 /// The first of the candidates with the best preference.

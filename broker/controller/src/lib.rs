@@ -42,7 +42,9 @@ use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-pub use crate::leadership::{intact_successor, is_corrupt, is_on_standby, successor};
+pub use crate::leadership::{
+    can_be_spared, intact_successor, is_corrupt, is_on_standby, successor,
+};
 use crate::sessions::Sessions;
 
 /// The maximum number of records per operation, which is written as one atomic batch.

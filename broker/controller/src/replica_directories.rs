@@ -13,7 +13,7 @@ use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsRespon
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
-use crate::leadership::{Preference, successor};
+use crate::leadership::{Preference, can_be_spared, successor};
 use crate::partition_change::without;
 use crate::replication_rules::ReplicationRules;
 use crate::{ControllerSettings, Outcome};
@@ -45,7 +45,7 @@ pub fn assign_replicas_to_dirs(
         if !assigned.insert(PartitionId::new(topic_id, index)) {
             return ErrorCode::None;
         }
-        match assign(&rules, topic_id, index, broker, directory) {
+        match assign(&rules, request, topic_id, index, directory) {
             Ok(record) => {
                 records.extend(record);
                 ErrorCode::None
@@ -77,11 +77,12 @@ pub fn assign_replicas_to_dirs(
 
 fn assign(
     rules: &ReplicationRules<'_>,
+    request: &AssignReplicasToDirsRequest,
     topic_id: Uuid,
     index: i32,
-    broker: i32,
     directory: Uuid,
 ) -> Result<Option<MetadataRecord>, ErrorCode> {
+    let broker = request.broker_id;
     let topic = rules.image.topic_by_id(topic_id);
     let topic = topic.ok_or(ErrorCode::UnknownTopicId)?;
     let partition = topic
@@ -90,12 +91,16 @@ fn assign(
     if !partition.replicas.contains(&broker) {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    let mut change = rules.change(partition, rules.topic_rules(topic));
+    let topic_rules = rules.topic_rules(topic);
+    let mut change = rules.change(partition, topic_rules);
     change.moved = Some((broker, directory));
     let registration = rules.image.brokers.get(&broker);
     let stays_in_isr = match rules.preference(broker, directory) {
         Some(Preference::Ready | Preference::InMaintenance | Preference::Corrupt) => true,
-        // The request may have been delayed until the replica is the last one that can serve.
+        // Another replica may have left the ISR since the broker sent the request.
+        Some(Preference::Standby) if request.keeps_min_isr => {
+            !can_be_spared(rules.image, partition, broker, topic_rules.min_isr)
+        }
         Some(Preference::Standby) => successor(rules.image, partition, broker).is_none(),
         None => registration.is_some_and(|broker| broker.has_online(directory)),
     };

@@ -11,6 +11,8 @@ pub mod fatal;
 pub mod file_system;
 pub mod host_name;
 pub mod interfaces;
+pub mod keepalive;
+pub mod liveness;
 pub mod log_dir;
 pub mod logging;
 pub mod memory;

@@ -54,6 +54,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     } else {
         Access::Read
     };
+    if access == Access::Probe && is_node {
+        let delay = crate::disks::write_delay(shard);
+        response.write_delay_ms = i32::try_from(delay.as_millis()).unwrap_or(i32::MAX);
+    }
     let lookup = move |owner, id, requested| lookup(owner, id, requested, access);
     let found = query_owners(shard, queries, lookup).await;
     for ((topic, partition), found) in positions.into_iter().zip(found) {

@@ -105,7 +105,7 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         let assignments: Vec<_> = unreported
             .filter_map(|(id, dir_index)| Some((id, *disks.all[dir_index].dir.id.get()?)))
             .collect();
-        if send(&shard, &assignments).await {
+        if send(&shard, &assignments, IsrLimit::None).await {
             ids.retain(|id| recorded.directories.contains_key(id));
             schedule_check(&shard, ids);
         }
@@ -113,9 +113,21 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     }
 }
 
+/// How far the ISR may shrink when a replica goes on standby.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum IsrLimit {
+    None,
+    /// A replica that the ISR cannot spare only gives up leadership. Apache Kafka's controller ignores this.
+    Minimum,
+}
+
 /// Asks the controller to record these directory ids, and returns whether anything was sent. A later image shows the
 /// result.
-pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> bool {
+pub(super) async fn send(
+    shard: &Shard,
+    assignments: &[(PartitionId, Uuid)],
+    limit: IsrLimit,
+) -> bool {
     if assignments.is_empty() || shard.image().metadata_version() < DIRECTORIES {
         return false;
     }
@@ -142,6 +154,7 @@ pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> 
             directories: directories
                 .map(|(id, topics)| DirectoryData { id, topics })
                 .collect(),
+            keeps_min_isr: limit == IsrLimit::Minimum,
         };
         shard.send_to_controller(request, 0).await;
     }

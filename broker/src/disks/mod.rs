@@ -18,6 +18,7 @@ pub(crate) mod start;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::Settings;
 use foldhash::HashMap;
@@ -29,12 +30,13 @@ use protocol::types::Uuid;
 use runtime::event::Event;
 use runtime::tasks;
 use storage::log::Log;
-use storage::store::Store;
+use storage::store::{Purpose, Store, Written};
 
 use self::hang::HangDetector;
 use self::moves::MoveState;
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
+use crate::watchdog::DirectoryCondition;
 
 /// The part of the broker's memory that the producer state of all replicas may take.
 const PRODUCER_STATE_ONE_IN: u64 = 16;
@@ -48,6 +50,8 @@ pub(crate) struct Disk {
     hang: HangDetector,
     /// This shard's journal has failed or hangs.
     is_failing: Cell<bool>,
+    /// The commits that have been reported to the watchdog.
+    reported_commits: Cell<Written>,
 }
 
 /// The log directories of a shard. A directory is identified by its index in `all`.
@@ -71,6 +75,16 @@ impl Disk {
 
     pub(crate) fn is_full(&self) -> bool {
         self.store().is_some_and(|store| store.lacks_space())
+    }
+
+    fn report_commits(&self, store: &Store, condition: &DirectoryCondition) {
+        let commits = store.write_counts().of(Purpose::Journal);
+        let before = self.reported_commits.replace(commits);
+        condition.report_commits(
+            commits.writes - before.writes,
+            commits.time - before.time,
+            self.hang.waiting_time(),
+        );
     }
 
     /// Records whether this shard can write to the directory. Called every second.
@@ -104,6 +118,7 @@ impl Disks {
             store,
             hang: HangDetector::new(timeout_ms),
             is_failing: Cell::default(),
+            reported_commits: Cell::default(),
         };
         Self {
             all: stores.into_iter().map(disk).collect(),
@@ -201,6 +216,14 @@ pub(crate) fn write_fault(shard: &Shard, assignment: &PartitionImage) -> Option<
     }
 }
 
+/// The longest recent delay of writes to an online directory, from which a peer decides whether this broker is well.
+pub(crate) fn write_delay(shard: &Shard) -> Duration {
+    let online = shard.disks.online();
+    let delays =
+        online.map(|(dir_index, _)| shard.condition.directories[dir_index].findings().delay);
+    delays.max().unwrap_or_default()
+}
+
 /// Whether a hung directory may be taken offline. A hang may end, whereas offline lasts until a restart. So the
 /// directory stays online if another one is slow too, which points to a stall of all storage, and while it has a leader
 /// that no other replica can replace.
@@ -241,6 +264,7 @@ pub(crate) fn check_all(shard: &Shard) {
             }
         }
         if !disk.dir.is_offline() {
+            disk.report_commits(store, &shard.condition.directories[dir_index]);
             store.on_second_elapsed();
         } else if !store.is_failed() {
             store.abandon();

@@ -40,6 +40,7 @@ use crate::metrics::{console_access, gather, http};
 use crate::net::close_log;
 use crate::shard::mailbox::Lanes;
 use crate::shard::{ACCEPTOR, Shard};
+use crate::watchdog::BrokerCondition;
 
 const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(30);
@@ -61,6 +62,7 @@ pub(crate) struct Monitor {
     lanes: Arc<Lanes<Shard>>,
     io: String,
     dirs: LogDirs,
+    condition: Arc<BrokerCondition>,
     state: ArcSwap<BrokerState>,
     /// Set once this node has reached the quorum, to its own controller if it has one.
     joined: OnceLock<Option<ControlHandle>>,
@@ -87,6 +89,7 @@ impl Monitor {
         lanes: Arc<Lanes<Shard>>,
         io: String,
         dirs: LogDirs,
+        condition: Arc<BrokerCondition>,
     ) -> Self {
         Self {
             settings,
@@ -94,6 +97,7 @@ impl Monitor {
             lanes,
             io,
             dirs,
+            condition,
             state: ArcSwap::from_pointee(BrokerState::Starting),
             joined: OnceLock::new(),
             samples: Mutex::default(),
@@ -245,6 +249,9 @@ impl Node for Monitor {
     fn readiness_failure(&self) -> Option<String> {
         if let Some(reason) = self.not_running() {
             return Some(reason.to_owned());
+        }
+        if self.condition.is_replaced() {
+            return Some("it is fenced, and cannot follow the metadata".to_owned());
         }
         if self.dirs.iter().all(|dir| dir.has_failed()) {
             return Some("its log directories have failed".to_owned());

@@ -53,6 +53,11 @@ pub(crate) fn identify(connection: &Connection, frame: &Frame) -> Option<Identit
         key,
     };
     if has_node_id && authorizer.is_allowed_on_cluster(Operation::ClusterAction) {
+        if let Some(stream) = connection.socket.stream()
+            && let Err(error) = host::keepalive::for_accepting_node(stream)
+        {
+            tracing::debug!(%error, "cannot set the keepalive of a socket");
+        }
         Some(Identity::Node)
     } else {
         Some(Identity::Client)

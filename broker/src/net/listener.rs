@@ -24,6 +24,7 @@ use crate::net::client_limits::{self, Refusal};
 use crate::net::uncounted::ConnectionId;
 use crate::net::{close_log, connection, node_connections};
 use crate::shard::Shard;
+use crate::watchdog;
 
 /// How long to wait for a port that is in use but belongs to no process.
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(5);
@@ -154,6 +155,10 @@ pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: u
         match stream.next().await {
             Ok(_) if shard.stop.is_requested() => break,
             Ok(socket) => assign(&shard, socket, listener, &mut throttling).await,
+            // The watchdog has shut the socket down, until the broker follows the metadata again.
+            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
+                runtime::tasks::sleep(watchdog::CHECK_INTERVAL).await;
+            }
             // The stream backs off by itself before it retries.
             Err(error) => throttling.warn_rate_limited(&format!(
                 "cannot accept connections now, new connections wait: {error}"

@@ -76,6 +76,11 @@ impl Follower {
         self.caught_up_at = self.caught_up_at.max(reached.map(|(time, _)| time));
     }
 
+    /// The time since its last fetch, or since it became a follower in the ISR.
+    fn silence(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.fetched_at.max(self.caught_up_at.unwrap_or_default()))
+    }
+
     fn is_caught_up(&self, leader_end: i64, now: Duration, lag_max: Duration) -> bool {
         let is_recent = |at: Duration| now.saturating_sub(at) <= lag_max;
         self.end_offset == Some(leader_end) || self.caught_up_at.is_some_and(is_recent)
@@ -219,6 +224,29 @@ impl Followers {
         behind.filter_map(move |(id, follower)| {
             Some((*id, at.now.saturating_sub(follower.caught_up_at?)))
         })
+    }
+
+    /// The members of the ISR that lack records, each with the time since its last fetch.
+    pub(crate) fn silences(&self, at: LeaderSnapshot) -> impl Iterator<Item = (i32, Duration)> {
+        self.lags(at)
+            .map(move |(id, _)| (id, self.followers[&id].silence(at.now)))
+    }
+
+    /// The time since any follower has fetched, if all those in the ISR lack records. A single follower may be at fault
+    /// itself, so this needs several. `silence_of_broker` is the time since a follower has fetched any partition.
+    pub(crate) fn silence_of_all(
+        &self,
+        at: LeaderSnapshot,
+        silence_of_broker: impl Fn(i32) -> Duration,
+    ) -> Option<Duration> {
+        let in_sync = self.isr.members.len().saturating_sub(1);
+        if self.followers.len() < 2 || in_sync == 0 || self.lags(at).count() < in_sync {
+            return None;
+        }
+        let followers = self.followers.iter();
+        followers
+            .map(|(id, follower)| follower.silence(at.now).min(silence_of_broker(*id)))
+            .min()
     }
 
     /// The log end offset of a follower, if it has fetched.

@@ -70,10 +70,8 @@ pub(crate) fn fetched(
     let joins = partition.with_followers(|followers, _| {
         is_eligible
             && !followers.isr().members.contains(&follower.id)
-            && followers.maybe_expand_isr(
-                follower.id,
-                offset_to_join(shard, id, partition, follower.id),
-            )
+            && offset_to_join(shard, id, partition, follower.id)
+                .is_some_and(|offset| followers.maybe_expand_isr(follower.id, offset))
     });
     if joins == Some(true) {
         // The other replicas may be ahead of the leader's own disk. Without this the high watermark would pass the new member
@@ -83,22 +81,30 @@ pub(crate) fn fetched(
     }
 }
 
-/// The offset that a follower needs to join the ISR. One on standby may be unable to append, and would leave and join for as
-/// long as the high watermark stands still. So it joins only if it has every record, or if that commits more of them.
-fn offset_to_join(shard: &Shard, id: PartitionId, partition: &Partition, follower: i32) -> i64 {
+/// The offset that a follower needs to join the ISR. One on standby stays out while the ISR can spare it. It may be unable
+/// to append, and would leave and join for as long as the high watermark stands still. So even then it joins only if it has
+/// every record, or if that commits more of them.
+fn offset_to_join(
+    shard: &Shard,
+    id: PartitionId,
+    partition: &Partition,
+    follower: i32,
+) -> Option<i64> {
     let (image, high_watermark) = (shard.image(), partition.high_watermark().get());
     let on_standby = image
         .partition(id)
         .filter(|assignment| controller::is_on_standby(&image, assignment, follower));
     let Some((assignment, topic)) = on_standby.zip(image.topic_by_id(id.topic_id)) else {
-        return high_watermark;
+        return Some(high_watermark);
     };
     let min_isr = shard.topic_config(&image, topic).min_insync_replicas as usize;
     let end_offset = partition.log().end_offset();
-    if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
-        end_offset.min(high_watermark + 1)
+    if controller::can_be_spared(&image, assignment, follower, min_isr) {
+        None
+    } else if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
+        Some(end_offset.min(high_watermark + 1))
     } else {
-        end_offset
+        Some(end_offset)
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Connection, ConnectionError, NodeIdentity};
+use host::keepalive;
 use host::resolver::{report_connection, resolve};
 use protocol::codec::Request;
 use runtime::clock;
@@ -176,6 +177,10 @@ pub(crate) async fn connect(
         match opened {
             Ok(connection) => {
                 first_address.borrow_mut().insert(id, address);
+                if let Some(stream) = connection.socket().stream() {
+                    let set = keepalive::for_connecting_node(stream);
+                    set.map_err(|source| ConnectionError::Io { address, source })?;
+                }
                 return Ok(connection);
             }
             Err(ConnectionError::Timeout(_)) => {

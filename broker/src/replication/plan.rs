@@ -477,6 +477,7 @@ pub(super) mod tests {
         ReplicationSettings {
             listener: "PLAINTEXT".to_owned(),
             lag_max: Duration::from_secs(30),
+            has_sick_standby: true,
             fetch_wait_max: Duration::from_millis(500),
             fetch_bytes_min: 1,
             fetch_bytes_max: 1 << 20,

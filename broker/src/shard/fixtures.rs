@@ -91,6 +91,7 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             broker_epoch: 0,
             relaxed_topics: Arc::default(),
             unrecovered: Arc::default(),
+            condition: crate::watchdog::BrokerCondition::new(1, 1),
             security: security::load(&[], &Default::default()).unwrap(),
         };
         let shard = Rc::new(Shard::new(0, settings, parts));

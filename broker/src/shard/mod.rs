@@ -92,6 +92,7 @@ use crate::shard::topic_creation::TopicCreations;
 use crate::share::{self, Shares};
 use crate::tiering::Tiering;
 use crate::txn::requests::TransactionCoordination;
+use crate::watchdog::BrokerCondition;
 
 /// The shard that accepts connections, for all.
 pub(crate) const ACCEPTOR: usize = 0;
@@ -123,6 +124,7 @@ pub(crate) struct Shard {
     pub(crate) high_watermarks: HighWatermarks,
     pub(crate) tombstones: Tombstones,
     pub(crate) healing: Healing,
+    pub(crate) condition: Arc<BrokerCondition>,
     pub(crate) moves: Moves,
     pub(crate) topic_configs: TopicConfigs,
     pub(crate) computing: Computing,
@@ -180,6 +182,7 @@ pub(crate) struct Parts {
     pub(crate) broker_epoch: i64,
     pub(crate) relaxed_topics: Arc<RelaxedTopics>,
     pub(crate) unrecovered: Arc<[PartitionId]>,
+    pub(crate) condition: Arc<BrokerCondition>,
     pub(crate) security: SharedSecurity,
 }
 
@@ -209,6 +212,7 @@ impl Shard {
             high_watermarks: Default::default(),
             tombstones: Default::default(),
             healing: Healing::new(&parts.unrecovered, partitions.activities.clone()),
+            condition: parts.condition,
             partitions,
             moves: Moves::default(),
             topic_configs: Default::default(),
@@ -349,6 +353,8 @@ impl Shard {
         runtime::tasks::name_step("applying cluster metadata");
         let placement_before = self.placement.replace(self.moves.apply_to(placement));
         self.topic_configs.forget(&image, change);
+        let registration = image.brokers.get(&self.settings.node_id);
+        self.condition.shards[self.index].set_unfenced(registration.is_some_and(|own| !own.fenced));
         let before = self.image.replace(Rc::new(ShardImage::new(image)));
         self.telemetry.invalidate();
         crate::disks::assignment::image_changed(self, change);

@@ -47,8 +47,9 @@ use crate::net::socket_memory;
 use crate::net::{close_log, listener, reload};
 use crate::replication::{isr_changes, lost_records};
 use crate::shard::mailbox::{Lanes, Mailbox};
-use crate::shard::{Parts, Shard};
+use crate::shard::{ACCEPTOR, Parts, Shard};
 use crate::tiering::rounds;
+use crate::watchdog::{self, BrokerCondition};
 
 /// How often connections are checked for timeouts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -79,6 +80,7 @@ pub(crate) struct Assembly {
     pub(crate) own_controller: Option<ControlHandle>,
     pub(crate) broker_epoch: i64,
     pub(crate) relaxed_topics: Arc<RelaxedTopics>,
+    pub(crate) condition: Arc<BrokerCondition>,
     /// None when compaction is switched off.
     pub(crate) cleaner: Option<Cleaner>,
     /// None when the scrub is switched off.
@@ -181,6 +183,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         broker_epoch: assembly.broker_epoch,
         relaxed_topics: assembly.relaxed_topics,
         unrecovered: assembly.unrecovered,
+        condition: assembly.condition,
         security: assembly.security,
     };
     let shard = Rc::new(Shard::new(start.index, start.settings, parts));
@@ -189,12 +192,11 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         mailbox.drain(&state);
         mailbox.has_mail()
     });
-    let (cleaner, scrubber) = (assembly.cleaner, assembly.scrubber);
     let is_clean = scheduler.run_until(async move {
-        if let Some(cleaner) = cleaner {
+        if let Some(cleaner) = assembly.cleaner {
             runtime::tasks::spawn(compaction::run(Rc::clone(&shard), cleaner)).detach();
         }
-        if let Some(scrubber) = scrubber {
+        if let Some(scrubber) = assembly.scrubber {
             runtime::tasks::spawn(scrub::run(Rc::clone(&shard), scrubber)).detach();
         }
         if let Some(remote) = assembly.remote {
@@ -285,6 +287,11 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(isr_changes::run(Rc::clone(&shard))).detach();
+    // A saturated shard must not be taken for a blocked one.
+    runtime::tasks::spawn_finisher(report_progress(Rc::clone(&shard))).detach();
+    if shard.index == ACCEPTOR && shard.settings.cluster.has_broker {
+        runtime::tasks::spawn(watchdog::peers::run(Rc::clone(&shard))).detach();
+    }
     // The main thread drops the receiver only when it aborts startup.
     drop(reports.send(StartReport::Serving));
     shard.stop.requested().await;
@@ -348,6 +355,13 @@ async fn sweep(shard: Rc<Shard>) {
         if any {
             shard.fetches.watches.fire_all();
         }
+    }
+}
+
+async fn report_progress(shard: Rc<Shard>) {
+    loop {
+        shard.condition.shards[shard.index].report_progress();
+        runtime::tasks::sleep(watchdog::REPORT_INTERVAL).await;
     }
 }
 

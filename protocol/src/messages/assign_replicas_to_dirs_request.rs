@@ -9,6 +9,7 @@ pub struct AssignReplicasToDirsRequest {
     pub broker_id: i32,
     pub broker_epoch: i64,
     pub directories: Vec<DirectoryData>,
+    pub keeps_min_isr: bool,
 }
 
 impl Default for AssignReplicasToDirsRequest {
@@ -17,6 +18,7 @@ impl Default for AssignReplicasToDirsRequest {
             broker_id: 0,
             broker_epoch: -1,
             directories: Vec::new(),
+            keeps_min_isr: false,
         }
     }
 }
@@ -33,7 +35,13 @@ impl Message for AssignReplicasToDirsRequest {
         message.broker_epoch = reader.i64()?;
         message.directories =
             reader.array(true, 18, |reader| DirectoryData::decode(reader, version))?;
-        reader.skip_tagged_fields()?;
+        reader.tagged_fields(|reader, tag| {
+            match tag {
+                10000 => message.keeps_min_isr = reader.bool()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
         Ok(message)
     }
 
@@ -44,7 +52,11 @@ impl Message for AssignReplicasToDirsRequest {
         writer.array(true, &self.directories, |writer, value| {
             value.encode(writer, version)
         });
-        writer.empty_tagged_fields();
+        let mut tags = writer.tagged_fields();
+        if self.keeps_min_isr {
+            tags.field(10000, |writer| writer.bool(self.keeps_min_isr));
+        }
+        tags.finish();
     }
 }
 

@@ -7,6 +7,7 @@ use crate::codec::{DecodeError, Message, Reader, Writer};
 pub struct OffsetForLeaderEpochResponse {
     pub throttle_time_ms: i32,
     pub topics: Vec<OffsetForLeaderTopicResult>,
+    pub write_delay_ms: i32,
 }
 
 impl Message for OffsetForLeaderEpochResponse {
@@ -23,7 +24,13 @@ impl Message for OffsetForLeaderEpochResponse {
             OffsetForLeaderTopicResult::decode(reader, version)
         })?;
         if flexible {
-            reader.skip_tagged_fields()?;
+            reader.tagged_fields(|reader, tag| {
+                match tag {
+                    10000 => message.write_delay_ms = reader.i32()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(message)
     }
@@ -36,7 +43,11 @@ impl Message for OffsetForLeaderEpochResponse {
             value.encode(writer, version)
         });
         if flexible {
-            writer.empty_tagged_fields();
+            let mut tags = writer.tagged_fields();
+            if self.write_delay_ms != 0 {
+                tags.field(10000, |writer| writer.i32(self.write_delay_ms));
+            }
+            tags.finish();
         }
     }
 

@@ -18,6 +18,10 @@ const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
 fn assign(harness: &mut Harness, broker_id: i32, id: Uuid) {
+    send_assignment(harness, broker_id, id, false);
+}
+
+fn send_assignment(harness: &mut Harness, broker_id: i32, id: Uuid, keeps_min_isr: bool) {
     let topics = vec![TopicData {
         topic_id: harness.image.topic("t").unwrap().id,
         partitions: vec![PartitionData { partition_index: 0 }],
@@ -26,6 +30,7 @@ fn assign(harness: &mut Harness, broker_id: i32, id: Uuid) {
         broker_id,
         broker_epoch: harness.image.brokers[&broker_id].epoch,
         directories: vec![DirectoryData { id, topics }],
+        keeps_min_isr,
     };
     let (records, _) = assign_replicas_to_dirs(&harness.image, &request, &settings());
     harness.write(&records);
@@ -49,6 +54,21 @@ fn a_withdrawn_replica_stays_eligible_and_a_lost_one_does_not() {
     assign(&mut harness, 2, directory);
     harness.fence(3);
     assert_eq!(harness.partition(0).leader, NO_LEADER);
+}
+
+#[test]
+fn a_sick_replica_gives_up_leadership_but_leaves_only_an_isr_that_can_spare_it() {
+    for (min_isr, isr_after_first, isr_after_second) in [
+        ("1", &[2, 3][..], &[2, 3][..]),
+        ("3", &[1, 2, 3], &[1, 2, 3]),
+    ] {
+        let mut harness = Harness::new(3, &[&[1, 2, 3]], &[("min.insync.replicas", min_isr)]);
+        let [first, second] = [1, 2].map(|id| harness.partition(0).directory(id).unwrap());
+        send_assignment(&mut harness, 1, standby_id(first), true);
+        assert_eq!(harness.leader_and_isr(0), (2, isr_after_first));
+        send_assignment(&mut harness, 2, standby_id(second), true);
+        assert_eq!(harness.leader_and_isr(0), (3, isr_after_second));
+    }
 }
 
 #[test]

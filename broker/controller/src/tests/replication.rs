@@ -446,6 +446,7 @@ fn a_failed_directory_takes_its_replicas_offline() {
     let assigned = AssignReplicasToDirsRequest {
         broker_id: 2,
         broker_epoch: harness.image.brokers[&2].epoch,
+        keeps_min_isr: false,
         directories: vec![DirectoryData {
             id: second,
             topics: vec![assign_replicas_to_dirs_request::TopicData {

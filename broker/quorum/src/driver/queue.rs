@@ -66,8 +66,7 @@ struct Shared {
     /// The id of the quorum leader, or -1.
     leader: AtomicI32,
     has_been_voter: AtomicBool,
-    /// When the control thread last finished a round, in seconds of the monotonic clock.
-    last_round: AtomicU64,
+    rounds: AtomicU64,
 }
 
 impl Shared {
@@ -98,7 +97,7 @@ pub fn channel() -> (ControlHandle, ControlQueue) {
         stopped: Arc::default(),
         leader: AtomicI32::new(-1),
         has_been_voter: AtomicBool::new(false),
-        last_round: AtomicU64::new(0),
+        rounds: AtomicU64::new(0),
     });
     (
         ControlHandle {
@@ -154,10 +153,10 @@ impl ControlHandle {
         self.shared.has_been_voter.load(Ordering::Relaxed)
     }
 
-    /// An idle control thread finishes a round every second; one that waits for a full or hung disk does not.
-    pub(crate) fn since_last_round(&self) -> Duration {
-        let last_round = Duration::from_secs(self.shared.last_round.load(Ordering::Relaxed));
-        clock::monotonic().saturating_sub(last_round)
+    /// The rounds that the control thread has finished. An idle one finishes one every second; one that waits for a full or
+    /// hung disk does not.
+    pub fn rounds(&self) -> u64 {
+        self.shared.rounds.load(Ordering::Relaxed)
     }
 
     pub fn is_stopped(&self) -> bool {
@@ -177,8 +176,7 @@ impl ControlHandle {
 
 impl ControlQueue {
     pub(crate) fn record_round(&self) {
-        let now = clock::monotonic().as_secs();
-        self.shared.last_round.store(now, Ordering::Relaxed);
+        self.shared.rounds.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn note_voter(&self) {

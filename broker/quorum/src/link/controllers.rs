@@ -196,20 +196,24 @@ impl Controllers {
         }
     }
 
-    /// The time since the local control thread last finished a round. `None` if there is no local controller or
-    /// it is the active one.
-    pub(super) fn local_stall(&self) -> Option<Duration> {
-        let is_active_locally = *self.active.borrow() == Some(ControllerLocation::Local);
-        let local = self.local.as_ref().filter(|_| !is_active_locally)?;
-        Some(local.since_last_round())
+    /// Whether a controller in another process is known to be the active one.
+    pub(super) fn has_remote_active(&self) -> bool {
+        let active = self.active.borrow();
+        active
+            .as_ref()
+            .is_some_and(|location| *location != ControllerLocation::Local)
+    }
+
+    /// The ids and addresses of the registered controllers.
+    pub(super) fn registered(&self, image: &ClusterImage) -> Vec<(i32, (String, u16))> {
+        let with_address = |id: &i32| Some((*id, registered_address(image, *id, &self.listener)?));
+        image.controllers.keys().filter_map(with_address).collect()
     }
 
     /// Connects to the next configured or registered controller.
     pub(super) async fn any(&self, image: &ClusterImage) -> Result<Connection, CallError> {
         let turn = self.next.replace(self.next.get().wrapping_add(1));
-        let with_address = |id: &i32| Some((*id, registered_address(image, *id, &self.listener)?));
-        let registered = image.controllers.keys().filter_map(with_address).collect();
-        match discovery::candidate(turn, &self.configured, registered) {
+        match discovery::candidate(turn, &self.configured, self.registered(image)) {
             Candidate::Configured((host, port)) => self.connect(None, &host, port).await,
             Candidate::Registered(id, address) => self.connect_registered(id, address).await,
         }
@@ -336,10 +340,15 @@ impl Controllers {
             security,
         );
         let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
-        Ok(opened.map_err(|_| CallError::Timeout {
+        let connection = opened.map_err(|_| CallError::Timeout {
             address,
             timeout: REQUEST_TIMEOUT,
-        })??)
+        })??;
+        if let Some(stream) = connection.socket().stream() {
+            let set = host::keepalive::for_connecting_node(stream);
+            set.map_err(|source| ConnectionError::Io { address, source })?;
+        }
+        Ok(connection)
     }
 
     pub(super) fn has_active(&self) -> bool {

@@ -1,6 +1,7 @@
 //! The broker's lifecycle: registration, heartbeats, unfencing and controlled shutdown. Shell.
 
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::task::Poll;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use async_channel::Receiver;
 use client::ConnectionError;
 use futures_lite::future;
+use host::liveness::{BlockedThreads, Liveness};
 use host::log_dir::{LogDir, LogDirs, ids};
 use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
@@ -18,7 +20,7 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 
 use super::JoinError;
-use super::controllers::{CallError, ControllerChannel, RETRY_BACKOFF};
+use super::controllers::{CallError, ControllerChannel, RETRY_BACKOFF, call};
 use super::requirements::NOT_AUTHORIZED;
 use super::state::{LinkState, TaskKind};
 
@@ -100,6 +102,7 @@ pub(super) async fn register(
 pub(super) async fn send_heartbeats(
     state: Rc<LinkState>,
     dirs: LogDirs,
+    liveness: Arc<Liveness>,
     epoch: i64,
     interval: Duration,
     commands: Receiver<LifecycleCommand>,
@@ -108,17 +111,21 @@ pub(super) async fn send_heartbeats(
     let mut waiting: Option<SyncSender<()>> = None;
     let mut last_success_at = clock::monotonic();
     loop {
-        state.log_local_controller_stall();
-        let request = heartbeat(&state, &dirs, epoch, phase);
+        let blocked = liveness.blocked();
+        let should_be_fenced = should_be_fenced(&state, &dirs, blocked);
+        let request = heartbeat(&state, &dirs, epoch, phase, should_be_fenced);
         let timeout = if phase == Phase::ShuttingDown && is_last_unfenced(&state) {
             LAST_BROKER_HEARTBEAT_TIMEOUT
         } else {
             HEARTBEAT_TIMEOUT
         };
-        let sent = tasks::timeout(timeout, send(&state, &mut channel, &request)).await;
+        let sent = tasks::timeout(timeout, send(&state, &liveness, &mut channel, &request)).await;
         let sent = sent.unwrap_or_else(|_| Err("there is no active controller".to_owned()));
-        if sent.is_ok() {
+        if let Ok(response) = &sent {
             last_success_at = clock::monotonic();
+            // A broker that shuts down is fenced too, and closes its connections when their requests are complete.
+            let is_fenced = response.is_fenced && phase == Phase::Serving;
+            liveness.record_heartbeat(is_fenced, last_success_at);
         } else if phase == Phase::ShuttingDown && clock::monotonic() > last_success_at + timeout {
             return;
         }
@@ -135,7 +142,7 @@ pub(super) async fn send_heartbeats(
                 }
                 interval
             }
-            Ok(_) if should_be_fenced(&state, &dirs) => interval,
+            Ok(_) if should_be_fenced => interval,
             Ok(_) => FAST_HEARTBEAT_INTERVAL,
             Err(reason) => {
                 channel = None;
@@ -145,17 +152,10 @@ pub(super) async fn send_heartbeats(
             }
         };
         let timer = async {
-            let soon = async {
-                if pause == FAST_HEARTBEAT_INTERVAL {
-                    // The awaited change may have arrived.
-                    state.next_applied().await
-                } else {
-                    future::pending().await
-                }
-            };
             let reported = request.cordoned_log_dirs.as_deref().unwrap_or_default();
-            let soon = future::or(soon, cordon_changed(&dirs, reported));
-            future::or(tasks::sleep(pause), soon).await;
+            let blocked_changed = liveness.until_blocked(|now| now != blocked);
+            let has_news = future::or(blocked_changed, cordon_changed(&dirs, reported));
+            future::or(wait(&state, pause), has_news).await;
             None
         };
         match future::or(async { Some(commands.recv().await) }, timer).await {
@@ -169,6 +169,15 @@ pub(super) async fn send_heartbeats(
             }
             Some(Err(_)) => return,
         }
+    }
+}
+
+/// The wait between fast heartbeats also ends with new metadata, which may have the awaited change.
+async fn wait(state: &LinkState, pause: Duration) {
+    if pause == FAST_HEARTBEAT_INTERVAL {
+        future::or(tasks::sleep(pause), state.next_applied()).await;
+    } else {
+        tasks::sleep(pause).await;
     }
 }
 
@@ -212,8 +221,12 @@ fn is_last_unfenced(state: &LinkState) -> bool {
     others.all(|broker| broker.fenced)
 }
 
-fn should_be_fenced(state: &LinkState, dirs: &LogDirs) -> bool {
-    state.should_be_fenced() || dirs.iter().any(|dir| dir.needs_fencing())
+/// The last broker stays unfenced while a shard is blocked, because its other shards may still serve.
+fn should_be_fenced(state: &LinkState, dirs: &LogDirs, blocked: BlockedThreads) -> bool {
+    state.should_be_fenced()
+        || dirs.iter().any(|dir| dir.needs_fencing())
+        || blocked.controller
+        || (blocked.shard && !is_last_unfenced(state))
 }
 
 fn heartbeat(
@@ -221,6 +234,7 @@ fn heartbeat(
     dirs: &LogDirs,
     epoch: i64,
     phase: Phase,
+    should_be_fenced: bool,
 ) -> BrokerHeartbeatRequest {
     let (image, cordoned) = (state.image(), ids(dirs, LogDir::is_cordoned));
     let has_reported = image
@@ -231,7 +245,7 @@ fn heartbeat(
         broker_id: state.identity.node_id,
         broker_epoch: epoch,
         current_metadata_offset: state.applied_offset(),
-        want_fence: phase == Phase::Starting || should_be_fenced(state, dirs),
+        want_fence: phase == Phase::Starting || should_be_fenced,
         want_shut_down: phase == Phase::ShuttingDown,
         offline_log_dirs: ids(dirs, LogDir::is_offline),
         cordoned_log_dirs: (has_reported || !cordoned.is_empty()).then_some(cordoned),
@@ -240,12 +254,23 @@ fn heartbeat(
 
 async fn send(
     state: &LinkState,
+    liveness: &Liveness,
     channel: &mut Option<ControllerChannel>,
     request: &BrokerHeartbeatRequest,
 ) -> Result<BrokerHeartbeatResponse, String> {
-    let to_text = |error: CallError| error.to_string();
-    let channel = state.controllers.active(channel).await.map_err(to_text)?;
-    let response = channel.send(request).await.map_err(to_text)?;
+    let lacks_controller =
+        |blocked: BlockedThreads| blocked.controller && !state.controllers.has_remote_active();
+    let sent = if lacks_controller(liveness.blocked()) {
+        Box::pin(send_to_other_controllers(state, request)).await
+    } else {
+        let sending = async { state.controllers.active(channel).await?.send(request).await };
+        let abandoned = async {
+            liveness.until_blocked(lacks_controller).await;
+            Err(CallError::Unavailable)
+        };
+        future::or(sending, abandoned).await
+    };
+    let response = sent.map_err(|error| error.to_string())?;
     match ErrorCode::from_code(response.error_code) {
         Some(ErrorCode::None) => {
             if state.clear_error(TaskKind::Heartbeat) {
@@ -262,6 +287,24 @@ async fn send(
         }
         _ => Err(error_name(response.error_code)),
     }
+}
+
+/// A blocked controller does not learn which one has succeeded it, so its broker tries them all.
+async fn send_to_other_controllers(
+    state: &LinkState,
+    request: &BrokerHeartbeatRequest,
+) -> Result<BrokerHeartbeatResponse, CallError> {
+    let mut others = state.controllers.registered(&state.image());
+    others.retain(|(id, _)| *id != state.identity.node_id);
+    for (id, address) in others {
+        if let Ok(mut connection) = state.controllers.connect_registered(id, address).await
+            && let Ok(response) = call(&mut connection, request).await
+            && response.error_code != ErrorCode::NotController.code()
+        {
+            return Ok(response);
+        }
+    }
+    Err(CallError::Unavailable)
 }
 
 /// Whether the broker has reached the state that `phase` asks for. When serving, the local image must also show

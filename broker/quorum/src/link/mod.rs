@@ -47,6 +47,7 @@ use client::ConnectionError;
 use config::access::AccessSettings;
 use config::cluster::ClusterSettings;
 use host::fatal::Fatal;
+use host::liveness::Liveness;
 use host::log_dir::{LogDirs, ids};
 use host::random::random_source;
 use metadata::image::{BrokerEndpoint, ClusterImage};
@@ -122,6 +123,7 @@ pub struct LinkOptions {
     pub node_id: i32,
     pub data_dir: PathBuf,
     pub dirs: LogDirs,
+    pub liveness: Arc<Liveness>,
     pub cluster: ClusterSettings,
     /// The advertised endpoints for clients and other brokers.
     pub endpoints: Vec<BrokerEndpoint>,
@@ -286,13 +288,14 @@ async fn run(
     started: SyncSender<Result<Joined, JoinError>>,
 ) {
     let dirs = Arc::clone(&source.options.dirs);
+    let liveness = Arc::clone(&source.options.liveness);
     let interval = source.options.cluster.heartbeat_interval;
     let (state, running) = match join(ring, source).await {
         Ok((state, mut running, joined)) => {
             let task_state = Rc::clone(&state);
             running.push(match joined.epoch {
                 Some(epoch) => tasks::spawn(lifecycle::send_heartbeats(
-                    task_state, dirs, epoch, interval, commands,
+                    task_state, dirs, liveness, epoch, interval, commands,
                 )),
                 None => tasks::spawn(lifecycle::handle_commands(task_state, commands)),
             });

@@ -22,9 +22,6 @@ use crate::log::loader::ImageUpdate;
 /// A broker that cannot read the metadata for this long asks to be fenced.
 const UNREADABLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The same for a broker whose own controller is blocked.
-const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// The minimum interval between warnings about a task's recurring error.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -35,7 +32,6 @@ pub(super) enum TaskKind {
     Fetch,
     Register,
     Heartbeat,
-    LocalController,
 }
 
 /// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
@@ -161,21 +157,7 @@ impl LinkState {
     /// The metadata has been unreadable for so long that this broker should not lead.
     pub(super) fn should_be_fenced(&self) -> bool {
         let is_long = |since| clock::monotonic().saturating_sub(since) > UNREADABLE_TIMEOUT;
-        self.unreadable_since.get().is_some_and(is_long) || self.is_local_controller_stalled()
-    }
-
-    fn is_local_controller_stalled(&self) -> bool {
-        let stall = self.controllers.local_stall();
-        stall.is_some_and(|stall| stall > STALL_TIMEOUT)
-    }
-
-    pub(super) fn log_local_controller_stall(&self) {
-        if self.is_local_controller_stalled() {
-            let text = "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk";
-            self.report_error(TaskKind::LocalController, text.to_owned());
-        } else if self.clear_error(TaskKind::LocalController) {
-            tracing::info!("the metadata log of this node is no longer blocked");
-        }
+        self.unreadable_since.get().is_some_and(is_long)
     }
 
     pub(super) fn image(&self) -> Arc<ClusterImage> {

@@ -101,6 +101,8 @@ pub(crate) fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
             .is_ok();
     if is_follower {
         call.exempt();
+        let now = clock::latest();
+        shard.condition.note_fetch(request.replica_id, now);
     } else {
         call.connection.classifier.note_client();
     }

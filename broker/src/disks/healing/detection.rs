@@ -7,7 +7,7 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::Log;
 
-use super::{Fault, INTERVAL, is_replicated, report, segments};
+use super::{Fault, INTERVAL, is_replicated, report, segments, sickness};
 use crate::partition::Partition;
 use crate::partition::activities::ReplicaActivity;
 use crate::replication;
@@ -64,6 +64,9 @@ async fn check_all(
         } = id;
         let turn = topic.to_u128().wrapping_add(index.unsigned_abs().into());
         check_log(shard, partition.log(), turn % rounds == round % rounds);
+        if sickness::symptom(shard, &partition).is_some() && is_replicated(shard, id) {
+            shard.healing.track(partition.log().id());
+        }
         for offset in lagging_followers(&partition) {
             let seen = before.get(&(id, offset));
             let rounds = seen.map_or(0, |rounds| rounds.saturating_add(1));

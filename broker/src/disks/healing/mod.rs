@@ -4,6 +4,8 @@
 //! For any other fault, `replica` takes the steps that `rules` decides: the replica gives up its role, and is replicated again
 //! where that helps. `replacement` sets its files aside, and `leftovers` keeps them until the new copy is complete.
 //!
+//! A replica that is intact but delays its partition goes on standby by `sick_rules`, for which `sickness` gathers the facts.
+//!
 //! The only replica of a partition is left to the operator.
 
 mod copies;
@@ -18,6 +20,8 @@ mod replica;
 mod room;
 mod rules;
 mod segments;
+mod sick_rules;
+mod sickness;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +45,8 @@ use self::replica::{Plan, Replica};
 use self::rules::Directory;
 pub(crate) use self::rules::Fault;
 use self::segments::SegmentRepairs;
-use super::{Disks, assignment};
+use super::Disks;
+use super::assignment::{self, IsrLimit};
 use crate::partition::activities::{Activities, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
@@ -119,6 +124,14 @@ impl Healing {
     pub(crate) fn wake(&self) {
         self.is_due.set(true);
         self.changed.notify();
+    }
+
+    /// Takes a replica through the next pass, which decides whether it needs attention.
+    fn track(&self, id: &LogId) {
+        if !self.replicas.borrow().contains_key(&id.partition_id()) {
+            self.update(id, |_| ());
+            self.wake();
+        }
     }
 
     /// Starts to track a replica, or changes what is known of it.
@@ -233,7 +246,7 @@ pub(crate) fn assignment_changed(shard: &Shard, topic: &TopicImage, index: i32, 
             None => is_new && is_listed(shard, &log_id(topic, index)),
         };
     if needs_attention {
-        shard.healing.update(&log_id(topic, index), |_| ());
+        shard.healing.track(&log_id(topic, index));
     }
 }
 
@@ -296,8 +309,9 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         if cfg!(debug_assertions) {
             check_invariants(&shard);
         }
-        if assignment::send(&shard, &plan.assignments).await {
-            assignment::send(&shard, &plan.repeated).await;
+        let has_sent_sick = assignment::send(&shard, &plan.sick, IsrLimit::Minimum).await;
+        if assignment::send(&shard, &plan.assignments, IsrLimit::None).await || has_sent_sick {
+            assignment::send(&shard, &plan.repeated, IsrLimit::None).await;
             tasks::sleep(REQUEST_PAUSE).await;
         }
         fencing.update(&shard).await;

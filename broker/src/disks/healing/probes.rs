@@ -29,9 +29,11 @@ pub(super) struct Answer {
     pub(super) probe: Probe,
     pub(super) at: Duration,
     pub(super) is_corrupt: bool,
+    /// The recent delay of its writes. Apache Kafka and earlier releases report none.
+    pub(super) delay: Duration,
 }
 
-/// A question to the leader of a partition, or to the follower that would succeed this broker.
+/// A request to another in-sync replica of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
     pub(super) peer: i32,
@@ -83,10 +85,11 @@ async fn send(shard: Rc<Shard>, peer: i32, probes: Vec<(LogId, Probe)>) {
         if (is_corrupt || error == Some(probe.expected().code()))
             && let Some(replica) = replicas.get_mut(&id.partition_id())
         {
-            replica.answered = Some(Answer {
+            replica.record_answer(Answer {
                 probe: *probe,
                 at: clock::monotonic(),
                 is_corrupt,
+                delay: Duration::from_millis(response.write_delay_ms.unsigned_abs().into()),
             });
             shard.healing.wake();
         }

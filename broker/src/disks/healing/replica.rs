@@ -17,7 +17,7 @@ use super::copy_source::NeededBatch;
 use super::probes::{self, Answer, Probe};
 use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Source, Step};
-use super::{classify, is_listed, replacement};
+use super::{classify, is_listed, replacement, sick_rules, sickness};
 use crate::partition::activities::ActivityGuard;
 use crate::replication;
 use crate::shard::Shard;
@@ -42,8 +42,8 @@ pub(super) struct Replica {
     departures: u8,
     /// A task works on its files.
     pub(super) is_busy: bool,
-    /// The last response to a probe.
-    pub(super) answered: Option<Answer>,
+    /// The last response of each peer to a probe, oldest first.
+    answers: Vec<Answer>,
     /// The space for its new copy.
     pub(super) room: Option<Room>,
     pub(super) cannot_copy: bool,
@@ -71,6 +71,8 @@ pub(super) struct Plan {
     /// Restored replicas of partitions without a leader. Apache Kafka's controller elects by the directories from before a
     /// request, so it needs a second one.
     pub(super) repeated: Vec<(PartitionId, Uuid)>,
+    /// Sick replicas that go on standby.
+    pub(super) sick: Vec<(PartitionId, Uuid)>,
     pub(super) to_set_aside: Vec<LogId>,
     pub(super) probes: Vec<(LogId, Probe)>,
 }
@@ -85,7 +87,7 @@ impl Replica {
             is_in_isr: false,
             departures: 0,
             is_busy: false,
-            answered: None,
+            answers: Vec::new(),
             room: None,
             cannot_copy: false,
             was_put_back: false,
@@ -94,6 +96,12 @@ impl Replica {
             needed_batch: None,
             _activity: activity,
         }
+    }
+
+    pub(super) fn record_answer(&mut self, answer: Answer) {
+        self.answers
+            .retain(|earlier| earlier.probe.peer != answer.probe.peer);
+        self.answers.push(answer);
     }
 
     /// The high watermark of the log that is being set aside, if that is known.
@@ -141,7 +149,32 @@ impl Replica {
         }
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
+        if self.fault.is_none() && matches!(directory, Directory::Online | Directory::Standby) {
+            let answer_of = |peer| self.recent_answer(peer, assignment, plan);
+            let sick_step =
+                sickness::next_step(shard, image, (id, assignment), directory, answer_of);
+            if sick_step != sick_rules::Step::Serve {
+                let standby = actual.filter(|_| sick_step == sick_rules::Step::StandBy);
+                plan.sick
+                    .extend(standby.map(|actual| (id, standby_id(actual))));
+                shard.stalls.clear(Activity::Recovery, id);
+                return true;
+            }
+        }
         self.report_stall(shard, assignment, &facts, step);
+        self.carry_out(shard, assignment, (directory, actual), step, plan)
+    }
+
+    /// `actual` is the id of the directory that the replica is in. Returns whether it still needs attention.
+    fn carry_out(
+        &mut self,
+        shard: &Rc<Shard>,
+        assignment: &PartitionImage,
+        (directory, actual): (Directory, Option<Uuid>),
+        step: Step,
+        plan: &mut Plan,
+    ) -> bool {
+        let id = self.id.partition_id();
         let target = match step {
             Step::Done => return false,
             Step::Wait => None,
@@ -319,8 +352,9 @@ impl Replica {
             } else {
                 successor(image, assignment, node_id)
             };
-            let has_successor = successor
-                .is_some_and(|peer| self.has_responded(peer, assignment, plan))
+            let has_successor = self.fault.is_some()
+                && successor
+                    .is_some_and(|peer| self.recent_answer(peer, assignment, plan).is_some())
                 && !self.source(shard, assignment).is_no_better();
             return Leader::Local { has_successor };
         }
@@ -332,7 +366,9 @@ impl Replica {
         let is_usable = (self.fault.is_some_and(Fault::needs_copy)
             || self.delays_commits(shard, image, assignment))
             && image.is_replica_online(assignment, assignment.leader)
-            && self.has_responded(assignment.leader, assignment, plan)
+            && self
+                .recent_answer(assignment.leader, assignment, plan)
+                .is_some()
             && !self.is_peer_corrupt_too(assignment);
         Leader::Remote { is_usable }
     }
@@ -387,27 +423,32 @@ impl Replica {
     }
 
     fn is_peer_corrupt_too(&self, assignment: &PartitionImage) -> bool {
-        let is_corrupt = |answer: Answer| {
+        let is_corrupt = |answer: &Answer| {
             answer.is_corrupt && answer.probe.leader_epoch == assignment.leader_epoch
         };
-        self.fault == Some(Fault::Corrupt) && self.answered.is_some_and(is_corrupt)
+        self.fault == Some(Fault::Corrupt) && self.answers.last().is_some_and(is_corrupt)
     }
 
-    /// Whether a peer has just responded in this leader epoch. If not, it is asked.
-    fn has_responded(&self, peer: i32, assignment: &PartitionImage, plan: &mut Plan) -> bool {
+    /// The response of a peer, if it has just responded in this leader epoch. If not, it is asked.
+    fn recent_answer(
+        &self,
+        peer: i32,
+        assignment: &PartitionImage,
+        plan: &mut Plan,
+    ) -> Option<Answer> {
         let probe = Probe {
             peer,
             is_leader: peer == assignment.leader,
             leader_epoch: assignment.leader_epoch,
         };
-        let is_valid = |answer: Answer| {
+        let is_valid = |answer: &Answer| {
             answer.probe == probe && clock::monotonic() < answer.at + probes::VALID_FOR
         };
-        let has_responded = self.answered.is_some_and(is_valid);
-        if !has_responded {
+        let answer = self.answers.iter().copied().find(is_valid);
+        if answer.is_none() {
             plan.probes.push((self.id.clone(), probe));
         }
-        has_responded
+        answer
     }
 
     fn report_stall(&self, shard: &Shard, assignment: &PartitionImage, facts: &Facts, step: Step) {

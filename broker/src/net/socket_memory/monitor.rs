@@ -36,6 +36,7 @@ const REUSING_CHECKS: u8 = 8;
 const SHORTAGE_TIME: Duration = Duration::from_secs(60);
 
 static IS_SHORT: AtomicBool = AtomicBool::new(false);
+static IS_RESET_DUE: AtomicBool = AtomicBool::new(false);
 static THREAD: OnceLock<Thread> = OnceLock::new();
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -74,6 +75,12 @@ pub(super) fn wake() {
     }
 }
 
+/// Resets all connections but those of followers and controllers, also on a shard that is blocked.
+pub(crate) fn reset_all() {
+    IS_RESET_DUE.store(true, Relaxed);
+    wake();
+}
+
 /// See [`SHORTAGE_TIME`].
 pub(crate) fn is_short() -> bool {
     IS_SHORT.load(Relaxed)
@@ -94,6 +101,11 @@ impl Monitor {
             }
             let began = clock::monotonic();
             let held = self.measure();
+            if IS_RESET_DUE.swap(false, Relaxed) {
+                for (socket, _) in self.sockets.drain(..) {
+                    socket.with(|socket, _| log_failure(options::reset(socket)));
+                }
+            }
             let room = memory::socket_room();
             if let surplus @ 1.. = self.budget.surplus(held, room) {
                 short_until = began + SHORTAGE_TIME;

@@ -7,9 +7,12 @@ use std::any::Any;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use crossbeam_queue::{ArrayQueue, SegQueue};
 use runtime::ring::Notifier;
+
+const FULL_LANE_PAUSE: Duration = Duration::from_micros(100);
 
 pub(super) type Call<S> = Box<dyn FnOnce(&Rc<S>) + Send>;
 
@@ -85,15 +88,16 @@ impl<S> Lanes<S> {
         self.inboxes.len()
     }
 
-    /// Runs `call` on a shard, from a thread that is not a shard. Spins, yielding the CPU, while the lane is full.
-    /// That ends, because a shard keeps draining its inbox while it waits for the control thread.
+    /// Runs `call` on a shard, from a thread that is not a shard. Waits while the lane is full. A shard keeps draining its
+    /// inbox while it waits for the control thread, so that lasts only while the shard is blocked.
     pub(crate) fn send(&self, to: usize, call: impl FnOnce(&Rc<S>) + Send + 'static) {
         let inbox = &self.inboxes[to];
         let mut call: Call<S> = Box::new(call);
         while let Err(back) = inbox.control_calls.push(call) {
             call = back;
             inbox.notifier.notify();
-            std::thread::yield_now();
+            #[expect(clippy::disallowed_methods, reason = "the caller is no shard")]
+            std::thread::sleep(FULL_LANE_PAUSE);
         }
         inbox.notifier.notify();
     }

@@ -33,6 +33,7 @@ fn client() -> Option<Box<Requester>> {
 fn options(data_dir: &Path, port: u16) -> LinkOptions {
     LinkOptions {
         dirs: [host::log_dir::LogDir::new(data_dir)].into(),
+        liveness: Default::default(),
         node_id: 2,
         data_dir: data_dir.to_owned(),
         cluster: ClusterSettings {

@@ -1,0 +1,75 @@
+//! Gathers the facts about a replica that may be sick for `sick_rules`. Shell.
+
+use metadata::image::{ClusterImage, PartitionImage};
+use metadata::records::DIRECTORIES;
+use protocol::partition_id::PartitionId;
+
+use super::probes::Answer;
+use super::rules::Directory;
+use super::sick_rules::{self, Facts, Step};
+use crate::partition::Partition;
+use crate::shard::Shard;
+use crate::watchdog::{Cause, DirectoryCondition, Symptom};
+
+fn directory_condition<'a>(shard: &'a Shard, partition: &Partition) -> &'a DirectoryCondition {
+    &shard.condition.directories[shard.disks.of(partition.log())]
+}
+
+/// Why this replica delays its partition, if it does.
+pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
+    let of_directory = directory_condition(shard, partition).findings().symptom;
+    of_directory.or_else(|| {
+        let settings = &shard.settings.replication;
+        let threshold = sick_rules::unreachable_after(settings.lag_max, settings.fetch_wait_max);
+        let silence = partition.with_followers(|followers, at| {
+            followers.silence_of_all(at, |id| shard.condition.follower_silence(id, at.now))
+        });
+        let delay = silence.flatten().filter(|silence| *silence >= threshold)?;
+        Some(Symptom {
+            cause: Cause::Unreachable,
+            delay,
+        })
+    })
+}
+
+/// The next step of an open replica that has no fault. `answer_of` returns a peer's recent response, or else asks it.
+pub(super) fn next_step(
+    shard: &Shard,
+    image: &ClusterImage,
+    (id, assignment): (PartitionId, &PartitionImage),
+    directory: Directory,
+    mut answer_of: impl FnMut(i32) -> Option<Answer>,
+) -> Step {
+    let Some((partition, topic)) = shard.partitions.get(id).zip(image.topic_by_id(id.topic_id))
+    else {
+        return Step::Serve;
+    };
+    let node_id = shard.settings.node_id;
+    let condition = directory_condition(shard, &partition);
+    let is_on_standby = directory == Directory::Standby;
+    let symptom = symptom(shard, &partition);
+    let mut are_peers_well = false;
+    if let Some(symptom) = symptom.filter(|_| !is_on_standby) {
+        let peers = assignment.isr.iter().filter(|peer| **peer != node_id);
+        let answers = Vec::from_iter(peers.map(|peer| answer_of(*peer)));
+        let is_well = |answer: &Option<Answer>| {
+            answer.is_some_and(|answer| {
+                !answer.is_corrupt && sick_rules::is_well(answer.delay, symptom)
+            })
+        };
+        are_peers_well = !answers.is_empty() && answers.iter().all(is_well);
+        if are_peers_well {
+            condition.confirm(symptom.cause);
+        }
+    }
+    let min_isr = shard.topic_config(image, topic).min_insync_replicas as usize;
+    let is_enabled = shard.current_settings.borrow().replication.has_sick_standby;
+    sick_rules::next_step(Facts {
+        symptom: symptom.map(|symptom| symptom.cause),
+        are_peers_well,
+        can_be_spared: controller::can_be_spared(image, assignment, node_id, min_isr),
+        is_on_standby,
+        is_quiet: condition.is_quiet(),
+        is_enabled: is_enabled && image.metadata_version() >= DIRECTORIES,
+    })
+}

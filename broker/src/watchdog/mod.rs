@@ -1,0 +1,201 @@
+//! Finds out that this broker is sick, although its process runs. Shell.
+//!
+//! The [`Watchdog`] runs on a thread of its own, so that neither a disk nor a shard can block it. It reads what the shards
+//! report in [`BrokerCondition`], and publishes its findings there:
+//!
+//! | finding | consequence |
+//! |---|---|
+//! | a shard or the local controller is blocked (`progress`) | the heartbeats ask for the broker to be fenced |
+//! | the broker is fenced, and its metadata does not show that (`peers`) | it closes and refuses client connections (`thread`) |
+//! | a log directory is slow, or the node keeps pausing (`delays`) | `disks::healing` puts its replicas on standby until their `quiet_period` ends |
+
+mod condition;
+mod delays;
+pub(crate) mod peers;
+mod progress;
+mod quiet_period;
+pub(crate) mod thread;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::Settings;
+use host::liveness::BlockedThreads;
+use host::log_dir::LogDirs;
+use quorum::ControlHandle;
+
+pub(crate) use self::condition::{BrokerCondition, Cause, DirectoryCondition, Symptom};
+use self::delays::{CommitDelays, Pauses};
+use self::progress::Progress;
+use self::quiet_period::QuietPeriod;
+
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The shards report this often.
+pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// Longer than a slow disk takes to go on standby, which affects only the replicas on that disk.
+const SHARD_BLOCKED_AFTER: Duration = Duration::from_secs(8);
+/// Until the broker is fenced, its clients do not learn that its partitions have other leaders.
+const CONTROLLER_BLOCKED_AFTER: Duration = Duration::from_secs(5);
+/// The shards of a healthy broker learn within this time that it has been fenced.
+const METADATA_DELAY_MAX: Duration = Duration::from_millis(600);
+
+pub(crate) struct Watchdog {
+    condition: Arc<BrokerCondition>,
+    dirs: LogDirs,
+    controller: Option<ControlHandle>,
+    shard_progress: Vec<Progress>,
+    controller_progress: Progress,
+    directories: Vec<(CommitDelays, QuietPeriod)>,
+    pauses: Pauses,
+    last_check: Duration,
+    last_sample: Duration,
+    /// For how long the broker has been fenced without all of its shards knowing.
+    unaware_for: Duration,
+}
+
+impl Watchdog {
+    /// `controller` is the controller in this process, if there is one.
+    pub(crate) fn new(
+        settings: &Settings,
+        condition: Arc<BrokerCondition>,
+        dirs: LogDirs,
+        controller: Option<ControlHandle>,
+        now: Duration,
+    ) -> Self {
+        let directory = |_| {
+            let quiet_period = QuietPeriod::new(settings.replication.lag_max);
+            (CommitDelays::default(), quiet_period)
+        };
+        Self {
+            shard_progress: vec![Progress::default(); condition.shards.len()],
+            controller_progress: Progress::default(),
+            directories: dirs.iter().map(directory).collect(),
+            pauses: Pauses::default(),
+            last_check: now,
+            last_sample: now,
+            unaware_for: Duration::ZERO,
+            condition,
+            dirs,
+            controller,
+        }
+    }
+
+    /// Call this after each sleep of [`CHECK_INTERVAL`].
+    pub(crate) fn check(&mut self, now: Duration) {
+        let expected = std::mem::replace(&mut self.last_check, now) + CHECK_INTERVAL;
+        self.pauses.record(now.saturating_sub(expected), now);
+        self.check_threads();
+        self.check_replacement();
+        let is_sample_due = now >= self.last_sample + REPORT_INTERVAL;
+        if is_sample_due {
+            self.last_sample = now;
+        }
+        for index in 0..self.directories.len() {
+            self.check_directory(index, is_sample_due, now);
+        }
+    }
+
+    fn check_threads(&mut self) {
+        let mut blocked_shard = None;
+        for (index, progress) in self.shard_progress.iter_mut().enumerate() {
+            if progress.check(self.condition.shards[index].reports()) >= SHARD_BLOCKED_AFTER {
+                blocked_shard = Some(index);
+            }
+        }
+        let is_controller_blocked = self.controller.as_ref().is_some_and(|controller| {
+            self.controller_progress.check(controller.rounds()) >= CONTROLLER_BLOCKED_AFTER
+        });
+        let blocked = BlockedThreads {
+            shard: blocked_shard.is_some(),
+            controller: is_controller_blocked,
+        };
+        let before = self.condition.liveness.blocked();
+        self.condition.liveness.set_blocked(blocked);
+        match (before.shard, blocked_shard) {
+            (false, Some(shard)) => tracing::error!(
+                shard,
+                "a shard is blocked, so the broker asks to be fenced unless it is the last one; check the disks"
+            ),
+            (true, None) => tracing::info!("no shard is blocked any more"),
+            (false, None) | (true, Some(_)) => {}
+        }
+        match (before.controller, blocked.controller) {
+            (false, true) => tracing::warn!(
+                "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk"
+            ),
+            (true, false) => tracing::info!("the metadata log of this node is no longer blocked"),
+            (false, false) | (true, true) => {}
+        }
+    }
+
+    fn check_replacement(&mut self) {
+        let liveness = &self.condition.liveness;
+        let is_blocked = liveness.blocked().any();
+        let is_unaware = self
+            .condition
+            .shards
+            .iter()
+            .any(|shard| shard.is_unfenced());
+        self.unaware_for = if liveness.is_fenced() && is_unaware {
+            self.unaware_for + CHECK_INTERVAL
+        } else {
+            Duration::ZERO
+        };
+        let is_replaced =
+            self.unaware_for > METADATA_DELAY_MAX || (liveness.is_fenced() && is_blocked);
+        match (self.condition.set_replaced(is_replaced), is_replaced) {
+            (false, true) => tracing::warn!(
+                "this broker is fenced and cannot follow the metadata, so it closes and refuses client connections; \
+                 check its disks and its link to the active controller"
+            ),
+            (true, false) => tracing::info!("this broker accepts client connections again"),
+            (false, false) | (true, true) => {}
+        }
+    }
+
+    fn check_directory(&mut self, index: usize, is_sample_due: bool, now: Duration) {
+        let (commits, quiet_period) = &mut self.directories[index];
+        let shared = &self.condition.directories[index];
+        if is_sample_due {
+            commits.record(shared.take_commit_delay(), now);
+        }
+        let slow_disk = commits.symptom(now).map(|delay| Symptom {
+            cause: Cause::SlowDisk,
+            delay,
+        });
+        let pauses = self.pauses.symptom(now).map(|delay| Symptom {
+            cause: Cause::Pauses,
+            delay,
+        });
+        // A pause also delays the commits that are in flight.
+        let symptom = pauses.or(slow_disk);
+        let before = shared.findings();
+        let confirmed = shared.confirmed();
+        if confirmed.is_some() {
+            quiet_period.begin_or_extend(now);
+        } else if symptom.is_some() {
+            quiet_period.extend(now);
+        }
+        let sickness = confirmed.or(before.sickness);
+        let sickness = sickness.filter(|_| quiet_period.lasts(now));
+        let directory = self.dirs[index].path.display();
+        match (before.sickness, sickness) {
+            (None, Some(cause)) => tracing::warn!(
+                %directory,
+                quiet_period_seconds = quiet_period.length().as_secs(),
+                "this broker is sick while its peers are well, so replicas that the ISR can spare go on standby: {}",
+                cause.description()
+            ),
+            (Some(_), None) => {
+                tracing::info!(%directory, "quiet period has ended, so the replicas return from standby")
+            }
+            (None, None) | (Some(_), Some(_)) => {}
+        }
+        let findings = condition::Findings {
+            symptom,
+            sickness,
+            delay: commits.delay().max(self.pauses.delay()),
+        };
+        shared.publish(findings, confirmed.is_some());
+    }
+}
