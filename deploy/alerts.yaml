@@ -47,6 +47,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} brokers are fenced"}
+      - alert: BrokerSick
+        expr: max_over_time(millrace_log_dir_sick{job="millrace"}[5m]) > 0
+        for: 0m
+        labels: {severity: warning}
+        annotations: {summary: "The replicas in {{ $labels.directory }} of {{ $labels.instance }} have delayed their partitions: {{ $labels.cause }}"}
+      - alert: SlowCommits
+        expr: rate(millrace_log_dir_write_seconds_total{job="millrace", purpose="journal"}[5m]) / rate(millrace_log_dir_writes_total{job="millrace", purpose="journal"}[5m]) > 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A commit to {{ $labels.directory }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }}"}
       - alert: ReassignmentStuck
         expr: min_over_time(millrace_reassignment_remaining_bytes{job="millrace"}[30m]) > 0 and deriv(millrace_reassignment_remaining_bytes{job="millrace"}[30m]) >= 0
         for: 15m

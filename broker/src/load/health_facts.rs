@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use admin::broker_status::HealthFacts;
+use admin::broker_status::{HealthFacts, SlowDirectory};
 use host::memory::{Pressure, pressure};
 use operations::health::default_replication_factors;
 
 use super::{reached_limits, unavailable};
 use crate::shard::Shard;
+use crate::watchdog::Cause;
 
 pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
     let unavailable_partitions = unavailable::of_broker(shard).await;
@@ -20,6 +21,7 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
     HealthFacts {
         full_directories: Vec::from_iter(full.map(|disk| disk.dir.path.display().to_string())),
         failed_directories: Vec::from_iter(failed.map(|disk| disk.dir.path.display().to_string())),
+        slow_directories: slow_directories(shard),
         unavailable_partitions,
         corrupt_replicas,
         reached_limits,
@@ -27,6 +29,24 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
         is_memory_exhausted: pressure() == Pressure::Critical,
         default_replication_factors: default_replication_factors(&shard.settings),
     }
+}
+
+fn slow_directories(shard: &Shard) -> Vec<SlowDirectory> {
+    let directories = shard.disks.all.iter().zip(&shard.condition.directories);
+    let online = directories.filter(|(disk, _)| !disk.dir.is_offline());
+    let slow = online.filter_map(|(disk, condition)| {
+        let findings = condition.findings();
+        let present_cause = findings.symptom.map(|symptom| symptom.cause);
+        let cause = findings.sickness.or(present_cause)?;
+        let delay_ms = u64::try_from(findings.delay.as_millis()).unwrap_or(u64::MAX);
+        Some(SlowDirectory {
+            directory: disk.dir.path.display().to_string(),
+            cause: cause.description().to_owned(),
+            delay_ms: (cause != Cause::Unreachable).then_some(delay_ms),
+            is_sick: findings.sickness.is_some(),
+        })
+    });
+    slow.collect()
 }
 
 async fn corrupt_replicas(shard: &Shard) -> BTreeMap<String, BTreeSet<i32>> {

@@ -232,6 +232,7 @@ impl Node for Monitor {
                 .collect(),
             process: ProcessUsage::read(),
             volumes: self.volumes(),
+            condition: &self.condition,
             state: self.state(),
             io: &self.io,
         };

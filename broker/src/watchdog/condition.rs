@@ -20,6 +20,17 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
+    pub(crate) const ALL: [Self; 3] = [Self::SlowDisk, Self::Pauses, Self::Unreachable];
+
+    /// The value of the metrics' label.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::SlowDisk => "slow_disk",
+            Self::Pauses => "pauses",
+            Self::Unreachable => "unreachable",
+        }
+    }
+
     pub(crate) fn description(self) -> &'static str {
         match self {
             Self::SlowDisk => "writes to its log directory are slow or hang. Check the disk",

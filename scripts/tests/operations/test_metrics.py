@@ -37,6 +37,11 @@ FAULTS = {
         "kafka_controller_kafkacontroller_fencedbrokercount": ("1+0", "1+0"),
         ACTIVE_CONTROLLERS: ("1+0", "0+0"),
     },
+    "BrokerSick": {'millrace_log_dir_sick{cause="slow_disk"}': ("1+0", "0+0")},
+    "SlowCommits": {
+        'millrace_log_dir_write_seconds_total{purpose="journal"}': ("0+60", "0+60"),
+        'millrace_log_dir_writes_total{purpose="journal"}': ("0+200", "0+20000"),
+    },
     "ReassignmentStuck": {"millrace_reassignment_remaining_bytes": ("9000+1", "9000-1")},
     "ThrottleLeftBehind": {
         "millrace_replication_throttle_bytes_per_second": ("1024+0", "1024+0"),

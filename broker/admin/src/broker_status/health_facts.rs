@@ -11,6 +11,8 @@ pub struct HealthFacts {
     pub full_directories: Vec<String>,
     /// The log directories that are offline, or in which writes fail or hang.
     pub failed_directories: Vec<String>,
+    /// The online log directories whose replicas delay their partitions, or have done so recently.
+    pub slow_directories: Vec<SlowDirectory>,
     pub unavailable_partitions: Vec<UnavailablePartitions>,
     /// The partitions, by topic, whose replica on this broker is corrupt and waits to be copied. Such a replica accepts
     /// writes while its disk does, although `Metadata` lists it as offline.
@@ -23,6 +25,18 @@ pub struct HealthFacts {
     pub reached_limits: BTreeSet<String>,
     /// The default replication factor of each internal topic for which the broker has none configured.
     pub default_replication_factors: BTreeMap<String, usize>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SlowDirectory {
+    pub directory: String,
+    /// Why its replicas are slow, and the remedy.
+    pub cause: String,
+    /// The recent delay of writes, if the cause is the disk or the process.
+    pub delay_ms: Option<u64>,
+    /// Whether the other replicas were well meanwhile. It stays set until the quiet period ends.
+    pub is_sick: bool,
 }
 
 /// The partitions that the broker leads, and that clients cannot read or write for one reason.

@@ -81,7 +81,7 @@ pub struct Topic {
     pub min_isr: Option<usize>,
     /// Whether the reason is that the principal may not describe them.
     pub are_configs_denied: bool,
-    /// For each partition, the replicas that `Metadata` lists as offline. One that is corrupt or on a full disk may still be in the ISR.
+    /// For each partition, the replicas that `Metadata` lists as offline. One that is corrupt or on standby may still be in the ISR.
     pub offline_replicas: Vec<Vec<i32>>,
     /// The partition index and broker of each offline replica that accepts writes, but has corrupt records.
     pub corrupt_replicas: BTreeSet<(i32, i32)>,
@@ -99,7 +99,7 @@ impl Topic {
         self.corrupt_replicas.contains(&(index, broker))
     }
 
-    /// A follower on a full disk does not, and is in the ISR only until the next write.
+    /// A follower on standby does not count, because its disk may be full, and it may leave the ISR at any time.
     pub(super) fn accepts_writes(&self, index: i32, broker: i32) -> bool {
         !self.offline_replicas_of(index).contains(&broker) || self.is_corrupt(index, broker)
     }

@@ -31,6 +31,7 @@ pub enum ProblemKind {
     MemoryExhausted,
     WrongAddress,
     BrokerDown,
+    SickBroker,
     DiskFailed,
     CorruptReplicas,
     VoterDown,
@@ -42,6 +43,7 @@ pub enum ProblemKind {
     LimitReached,
     MemoryPressure,
     DiskSaturated,
+    SlowBroker,
     UnknownStatus,
     IdleThrottle,
 }
@@ -77,6 +79,7 @@ impl ProblemKind {
             Self::MemoryExhausted => "memory_exhausted",
             Self::WrongAddress => "wrong_address",
             Self::BrokerDown => "broker_down",
+            Self::SickBroker => "sick_broker",
             Self::DiskFailed => "disk_failed",
             Self::CorruptReplicas => "corrupt_replicas",
             Self::VoterDown => "voter_down",
@@ -88,6 +91,7 @@ impl ProblemKind {
             Self::LimitReached => "limit_reached",
             Self::MemoryPressure => "memory_pressure",
             Self::DiskSaturated => "disk_saturated",
+            Self::SlowBroker => "slow_broker",
             Self::UnknownStatus => "unknown_status",
             Self::IdleThrottle => "idle_throttle",
         }
@@ -102,6 +106,7 @@ impl ProblemKind {
             | Self::MemoryExhausted
             | Self::WrongAddress => Severity::Critical,
             Self::BrokerDown
+            | Self::SickBroker
             | Self::DiskFailed
             | Self::CorruptReplicas
             | Self::VoterDown
@@ -114,6 +119,7 @@ impl ProblemKind {
             Self::LimitReached
             | Self::MemoryPressure
             | Self::DiskSaturated
+            | Self::SlowBroker
             | Self::UnknownStatus
             | Self::IdleThrottle => Severity::Notice,
         };
@@ -212,7 +218,7 @@ fn broker_problem(report: &BrokerReport) -> Option<Problem> {
         BrokerState::Unreachable => (ProblemKind::BrokerDown, "is unreachable"),
         BrokerState::Fenced => (
             ProblemKind::BrokerDown,
-            "is fenced: it is down, starting or cut off from the controllers",
+            "is fenced: it is down, starting or cut off from the controllers, or a disk that hangs has blocked it",
         ),
         BrokerState::Missing => (
             ProblemKind::BrokerDown,

@@ -1,7 +1,9 @@
 //! The problems of a broker's disks and memory. Pure.
 
-use admin::broker_status::{BrokerStatus, HealthFacts, Limit, LimitKind};
-use admin::text::size;
+use std::collections::BTreeMap;
+
+use admin::broker_status::{BrokerStatus, HealthFacts, Limit, LimitKind, SlowDirectory};
+use admin::text::{size, some_of};
 use serde::Serialize;
 
 use super::problem::{Problem, ProblemKind, partitions_of};
@@ -88,6 +90,7 @@ impl BrokerDetails {
                 "broker {broker} cannot serve {count} of the partitions that it leads, including {examples}: {cause}"
             )));
         }
+        problems.extend(slowness_problems(broker, &status.health.slow_directories));
         for directory in &status.health.failed_directories {
             problems.push(ProblemKind::DiskFailed.with(format!(
                 "broker {broker} cannot write to {directory}. Repair or replace the disk, and restart the broker"
@@ -122,6 +125,32 @@ impl BrokerDetails {
         problems.extend(limits.filter_map(|limit| limit_problem(broker, limit)));
         problems
     }
+}
+
+/// Directories with the same cause share a problem, because a process that pauses delays all of them.
+fn slowness_problems(broker: i32, directories: &[SlowDirectory]) -> Vec<Problem> {
+    let mut by_cause: BTreeMap<(bool, &str), Vec<String>> = BTreeMap::new();
+    for slow in directories {
+        let directory = &slow.directory;
+        let listed = by_cause.entry((slow.is_sick, &slow.cause)).or_default();
+        listed.push(match slow.delay_ms {
+            Some(delay_ms) => format!("{directory} (writes take {delay_ms} ms)"),
+            None => directory.clone(),
+        });
+    }
+    let problem = |((is_sick, cause), listed): ((bool, &str), Vec<String>)| {
+        let affected = format!("This affects the replicas in {}", some_of(listed));
+        if is_sick {
+            ProblemKind::SickBroker.with(format!(
+                "broker {broker} is sick while its peers are well: {cause}. {affected}. The warning ends after a quiet period"
+            ))
+        } else {
+            ProblemKind::SlowBroker.with(format!(
+                "broker {broker} is slow, but no peer is known to be faster: {cause}. {affected}"
+            ))
+        }
+    };
+    by_cause.into_iter().map(problem).collect()
 }
 
 /// The other limits are matters of throughput, which `millrace top` shows.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use admin::broker_status::{BrokerStatus, Limit, LimitKind, StatusResponse, parse};
+use admin::broker_status::{BrokerStatus, Limit, LimitKind, SlowDirectory, StatusResponse, parse};
 use metadata::image::{NO_LEADER, PartitionImage, TopicImage};
 use protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use protocol::types::Uuid;
@@ -475,4 +475,28 @@ fn a_corrupt_follower_counts_toward_the_minimum_and_one_on_a_full_disk_does_not(
     let evidence = cluster(vec![orders]);
     assert!(obstacles(&evidence, 2).is_empty());
     assert_eq!(Report::new(&evidence).counts.under_replicated, 0);
+}
+
+#[test]
+fn a_slow_broker_is_a_warning_only_if_its_peers_are_well() {
+    let with = |is_sick| {
+        let slow = |directory: &str| SlowDirectory {
+            directory: directory.to_owned(),
+            cause: String::from("it pauses. Check it"),
+            delay_ms: Some(300),
+            is_sick,
+        };
+        let mut status = BrokerStatus::default();
+        status.health.slow_directories = vec![slow("/a"), slow("/b")];
+        with_details(Vec::new(), Some(status))
+    };
+    assert_eq!(problem_kinds(&with(false)), [ProblemKind::SlowBroker]);
+    assert!(Report::new(&with(false)).is_healthy);
+    let sick = with(true);
+    assert_eq!(problem_kinds(&sick), [ProblemKind::SickBroker]);
+    let report = Report::new(&sick);
+    assert!(!report.is_healthy && obstacles(&sick, 1).is_empty());
+    for part in ["broker 1", "it pauses", "/a (writes take 300 ms), /b"] {
+        assert!(report.problems[0].message.contains(part), "{part}");
+    }
 }

@@ -11,6 +11,7 @@ mod node;
 mod partitions;
 mod requests;
 mod shards;
+mod sickness;
 mod stalls;
 mod tiering;
 
@@ -29,6 +30,7 @@ use crate::metrics::exposition::Exposition;
 use crate::metrics::gather::{LogStats, ShardSnapshot};
 use crate::metrics::monitor::BrokerState;
 use crate::metrics::totals::Window;
+use crate::watchdog::BrokerCondition;
 
 /// The inputs of one scrape.
 pub(super) struct Scrape<'a> {
@@ -40,7 +42,9 @@ pub(super) struct Scrape<'a> {
     pub(super) shards: &'a [ShardSnapshot],
     pub(super) logs: HashMap<PartitionId, LogStats>,
     pub(super) process: ProcessUsage,
+    /// In the order of `log.dirs`.
     pub(super) volumes: Vec<(&'a Path, Option<host::directory::Volume>)>,
+    pub(super) condition: &'a BrokerCondition,
     pub(super) state: BrokerState,
     pub(super) io: &'a str,
 }
@@ -54,6 +58,7 @@ impl Scrape<'_> {
         health::write(self, out);
         if self.settings.cluster.has_broker {
             disks::write(self, out);
+            sickness::write(self, out);
             cleaner::write(self, out);
             partitions::write(self, out);
             stalls::write(self, out);

@@ -1,0 +1,40 @@
+//! What the watchdog has found about this broker. Pure.
+
+use super::Scrape;
+use crate::metrics::exposition::Exposition;
+use crate::watchdog::Cause;
+
+pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let directories = scrape.volumes.iter().zip(&scrape.condition.directories);
+    let directories = Vec::from_iter(
+        directories.map(|((path, _), condition)| (path.display(), condition.findings())),
+    );
+    out.many(
+        "millrace_log_dir_sick",
+        "1 if the replicas of the log directory have delayed their partitions for this cause while their peers were well, until the quiet period ends; otherwise 0.",
+        |family| {
+            for (path, findings) in &directories {
+                for cause in Cause::ALL {
+                    family.add(
+                        &[("directory", path), ("cause", &cause.name())],
+                        (findings.sickness == Some(cause)).into(),
+                    );
+                }
+            }
+        },
+    );
+    out.many(
+        "millrace_log_dir_commit_delay_seconds",
+        "The delay of the last commits to the log directory, or that caused by pauses of the process if it is longer, in seconds.",
+        |family| {
+            for (path, findings) in &directories {
+                family.add(&[("directory", path)], findings.delay.as_secs_f64());
+            }
+        },
+    );
+    out.one(
+        "millrace_broker_replaced",
+        "1 while this broker refuses clients because it is fenced and cannot follow the metadata, otherwise 0.",
+        scrape.condition.is_replaced().into(),
+    );
+}
