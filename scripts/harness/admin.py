@@ -122,6 +122,15 @@ class Admin:
         """Of the unfenced brokers."""
         return {broker["node_id"] for broker in self.call("Metadata", 12, {"topics": []})["brokers"]}
 
+    def active_controller_id(self) -> int:
+        request = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}
+
+        def find() -> int | None:
+            response = self.call("DescribeQuorum", 0, request)
+            return None if error_codes(response) else response["topics"][0]["partitions"][0]["leader_id"]
+
+        return wait_until(find, "a controller is active")
+
     def coordinator(self, key: str, key_type: int = GROUP) -> Node:
         def find() -> Node | None:
             node_id = self.call("FindCoordinator", 3, {"key": key, "key_type": key_type})["node_id"]

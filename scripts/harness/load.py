@@ -83,6 +83,14 @@ class VerifiedLoad:
         target = self.sent + records
         wait_until(lambda: min(self.acknowledged, self.consumed) >= target, f"the load on {self._topic} advances")
 
+    def wait_for_every_partition(self) -> None:
+        """Returns when a record that is sent after this call has been consumed from each partition."""
+        ends = dict(self._end_offsets)
+        wait_until(
+            lambda: all(self._positions[partition] > end for partition, end in ends.items()),
+            f"the load on every partition of {self._topic} advances",
+        )
+
     def verify(self) -> None:
         """Reads again all that has been sent so far, unless retention has deleted it. The load continues."""
         ends = dict(self._end_offsets)

@@ -6,6 +6,7 @@ import json
 import os
 from collections.abc import Iterable
 from pathlib import Path
+from typing import NamedTuple
 
 from harness.commands import run
 
@@ -24,8 +25,27 @@ def enter(machine: int) -> list[str]:
     return ["nsenter", f"--net={NAMESPACES}/{machine}"]
 
 
+class TcpConnection(NamedTuple):
+    local_address: str
+    local_port: int
+    peer_address: str
+    peer_port: int
+
+
+def connections(machine: int, peers: Iterable[int]) -> set[TcpConnection]:
+    """The connections to these peers that the kernel of a machine considers established."""
+    found = set()
+    for line in run(*enter(machine), "ss", "-Htn4", "state", "established").stdout.splitlines():
+        (local_address, local_port), (peer_address, peer_port) = (end.split(":") for end in line.split()[2:4])
+        found.add(TcpConnection(local_address, int(local_port), peer_address, int(peer_port)))
+    addresses = set(map(address_of, peers))
+    return {connection for connection in found if connection.peer_address in addresses}
+
+
 class Network:
-    """Every machine reaches every other until `cut` partitions them. A test can have one."""
+    """Every machine reaches every other until `cut`, `block` or `drop` is called. Each call replaces the previous one.
+
+    A test can have one."""
 
     def __init__(self, machines: Iterable[int]) -> None:
         assert os.getpid() == 1, "a test with machines must be marked `isolated`"
@@ -42,22 +62,45 @@ class Network:
 
     def cut(self, pairs: Iterable[tuple[int, int]]) -> None:
         """Drops every packet from the first to the second machine of each pair, and no others."""
-        rules = "\n".join(
-            f"ip saddr {address_of(sender)} ip daddr {address_of(receiver)} counter drop" for sender, receiver in pairs
+        self._drop_packets(_between(address_of(sender), address_of(receiver)) for sender, receiver in pairs)
+
+    def block(self, links: Iterable[tuple[int, int, int]]) -> None:
+        """Drops the packets from the first machine to a port of the second, which can still connect to the first."""
+        self._drop_packets(
+            f"{_between(address_of(sender), address_of(receiver))} meta l4proto {{ tcp, udp }} th dport {port}"
+            for sender, receiver, port in links
         )
+
+    def drop(self, dead: Iterable[TcpConnection]) -> None:
+        """Drops the packets of these connections, as a firewall does that has lost its state. New connections work."""
+        matches = []
+        for local, local_port, peer, peer_port in dead:
+            matches.append(f"{_between(local, peer)} tcp sport {local_port} tcp dport {peer_port}")
+            matches.append(f"{_between(peer, local)} tcp sport {peer_port} tcp dport {local_port}")
+        self._drop_packets(matches)
+
+    def heal(self) -> None:
+        self._drop_packets([])
+
+    def _drop_packets(self, matches: Iterable[str]) -> None:
+        rules = "\n".join(f"{match} counter drop" for match in matches)
         hooks = ("forward", "input", "output")  # between machines, to the clients, from the clients
         chains = "\n".join(f"chain {hook} {{ type filter hook {hook} priority 0\n{rules}\n}}" for hook in hooks)
         run("nft", "-f", "-", data=f"table bridge cut\ndelete table bridge cut\ntable bridge cut {{\n{chains}\n}}")
 
-    def send_packet(self, sender: int, receiver: int) -> None:
+    def send_packet(self, sender: int, receiver: int, port: int = DISCARD_PORT) -> None:
         prefix = [] if sender == CLIENTS else enter(sender)
-        run(*prefix, "bash", "-c", f"echo > /dev/udp/{address_of(receiver)}/{DISCARD_PORT}")
+        run(*prefix, "bash", "-c", f"echo > /dev/udp/{address_of(receiver)}/{port}")
 
     def dropped(self) -> int:
-        """The number of packets since the last `cut`."""
+        """The number of packets since the last change of the rules."""
         listed = json.loads(run("nft", "--json", "list", "table", "bridge", "cut").stdout)["nftables"]
         expressions = [expression for entry in listed for expression in entry.get("rule", {}).get("expr", [])]
         return sum(expression["counter"]["packets"] for expression in expressions if "counter" in expression)
+
+
+def _between(sender: str, receiver: str) -> str:
+    return f"ip saddr {sender} ip daddr {receiver}"
 
 
 def _ip(*lines: str, machine: int | None = None) -> None:

@@ -53,24 +53,19 @@ class _Control(ctypes.Structure):
     )
 
 
-class MountedVolume:
-    """Its limits can change while it is in use. It ends with `cleanup`."""
+class VolumeFile:
+    """A volume as the `file` for a loop device. Its limits can change while it is in use.
 
-    def __init__(self, directory: Path, volume: SlowVolume, cleanup: contextlib.ExitStack) -> None:
+    The caller unmounts `mount_point`, and the server ends when the file is closed too. `cleanup` waits for that."""
+
+    def __init__(self, mount_point: Path, size: int, cleanup: contextlib.ExitStack) -> None:
         shared_memory = os.memfd_create("control")
         cleanup.callback(os.close, shared_memory)
         os.truncate(shared_memory, ctypes.sizeof(_Control))
         self._control = _Control.from_buffer(mmap.mmap(shared_memory, 0))
         self.set_limits(SlowVolume())
-        fuse = directory.with_suffix(".fuse")
-        self._server_pid = cleanup.enter_context(_serving(fuse, volume.size, shared_memory))
-        try:
-            self.device = cleanup.enter_context(mounted_image(fuse / "volume", directory, volume.file_system))
-        finally:
-            # The loop device keeps the file open. So the loop device and the server both end with the file system.
-            run("umount", "--lazy", fuse)
-        self.set_limits(volume)
-        cleanup.callback(self.set_limits, SlowVolume())
+        self._server_pid = cleanup.enter_context(_serving(mount_point, size, shared_memory))
+        self.file = mount_point / "volume"
 
     def set_limits(self, limits: SlowVolume) -> None:
         """The size and the file system stay as they are."""
@@ -92,6 +87,21 @@ class MountedVolume:
 
     def written(self) -> Written:
         return Written(self._control.written_operations, self._control.written_bytes)
+
+
+class MountedVolume(VolumeFile):
+    """A volume with a file system, which ends with `cleanup`."""
+
+    def __init__(self, directory: Path, volume: SlowVolume, cleanup: contextlib.ExitStack) -> None:
+        fuse = directory.with_suffix(".fuse")
+        super().__init__(fuse, volume.size, cleanup)
+        try:
+            self.device = cleanup.enter_context(mounted_image(self.file, directory, volume.file_system))
+        finally:
+            # The loop device keeps the file open. So the loop device and the server both end with the file system.
+            run("umount", "--lazy", fuse)
+        self.set_limits(volume)
+        cleanup.callback(self.set_limits, SlowVolume())
 
 
 @contextlib.contextmanager

@@ -40,6 +40,14 @@ def wait_until(
         time.sleep(backoff)
 
 
+def assert_holds(condition: Callable[[], object], what: str, seconds: float, backoff: float = 0.2) -> None:
+    """For what must not change. A slow machine can only make this miss a change."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        assert condition(), f"not for {seconds:g} s: {what}"
+        time.sleep(backoff)
+
+
 class Background:
     """Repeats `step` on a thread, at most once per `interval` seconds, inside a `with` block.
 

@@ -1,0 +1,124 @@
+"""A broker runs, but some of its links fail. The others serve its partitions, and its clients turn to them."""
+
+import contextlib
+
+import pytest
+
+from harness import KIB, Admin, network, wait_until
+from harness.sick_broker import TOPIC, Layout, SickBroker
+from harness.waiting import assert_holds
+from tests.migration.mixed_cluster import MixedCluster
+
+# Less than the 30 s after which a request between nodes times out. The kernel needs 4 s, however busy the machine is.
+DEAD_CONNECTION_SECONDS = 25
+SHORT_SESSION_SECONDS = 4
+SHORT_SESSION = {"broker.session.timeout.ms": SHORT_SESSION_SECONDS * 1000, "broker.heartbeat.interval.ms": 500}
+
+
+def long(*values):
+    return pytest.param(*values, marks=pytest.mark.long)
+
+
+def start(new_cluster, layout, shards):
+    sick = SickBroker(new_cluster(MixedCluster), layout, has_network=True)
+    sick.start(shards)
+    return sick
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize(
+    ("layout", "shards"),
+    [
+        (Layout.VOTER, 4),
+        long(Layout.SEPARATE_CONTROLLER, 1),
+        long(Layout.KAFKA_CONTROLLER, 4),
+        long(Layout.KAFKA_BROKERS, 4),
+    ],
+)
+def test_a_broker_without_its_controller_sends_its_clients_away(new_cluster, layout, shards):
+    sick = start(new_cluster, layout, shards)
+    with sick.load() as load, sick.node.connect() as idle:
+        idle.call("Metadata", 12, {"topics": []})
+        sick.network.cut([(sick.node.id, sick.controller.id), (sick.controller.id, sick.node.id)])
+        wait_until(sick.is_fenced, "the broker is fenced")
+        assert sick.network.dropped()
+
+        wait_until(sick.refuses_connections, "the broker refuses connections")
+        with contextlib.suppress(ConnectionResetError):
+            assert not idle.socket.recv(KIB)
+        with pytest.raises(OSError, match="it is fenced"):
+            sick.node.http("/readyz")
+        load.wait_for_every_partition()
+
+        sick.network.heal()
+        sick.node.wait_until_ready()
+        sick.wait_until_back()
+        sick.cluster.admin.elect_leader(TOPIC)
+        wait_until(sick.leads, "the broker leads again")
+
+
+def test_leaders_keep_serving_without_a_quorum(cluster):
+    sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER)
+    sick.start(settings=SHORT_SESSION)
+    with sick.load() as load, sick.node.connect() as connection:
+        sick.controller.kill()
+        assert_holds(
+            lambda: connection.list_offsets(TOPIC, [0]) and not sick.refuses_connections(),
+            "the broker serves old and new connections",
+            2 * SHORT_SESSION_SECONDS,
+        )
+        load.wait_for_every_partition()
+        assert not any(broker.log_lines("refuses client connections") for broker in cluster.brokers)
+        sick.controller.start()
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize(
+    ("layout", "shards"),
+    [
+        (Layout.VOTER, 4),
+        long(Layout.ACTIVE_CONTROLLER, 1),
+        long(Layout.KAFKA_CONTROLLER, 4),
+        long(Layout.KAFKA_BROKERS, 4),
+    ],
+)
+def test_a_leader_that_its_followers_cannot_reach_hands_over(new_cluster, layout, shards):
+    sick = start(new_cluster, layout, shards)
+    with sick.load() as load:
+        sick.network.block((peer.id, sick.node.id, sick.node.port) for peer in sick.peers)
+        wait_until(lambda: not sick.leads(), "the peers lead every partition")
+        load.wait_for_every_partition()
+        assert sick.network.dropped()
+        assert sick.node.log_lines("its followers cannot reach it")
+        assert not sick.is_fenced()
+        sick.network.heal()
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize(
+    ("layout", "shards"), [(Layout.VOTER, 4), long(Layout.ACTIVE_CONTROLLER, 1), long(Layout.KAFKA_CONTROLLER, 4)]
+)
+def test_dropped_connections_are_replaced(new_cluster, layout, shards):
+    sick = start(new_cluster, layout, shards)
+    others = [node for node in sick.cluster.nodes if node is not sick.node]
+
+    def change_config(retention_ms):
+        """The broker forwards the request, and keeps the idle connection."""
+        Admin([sick.node]).alter_topic(TOPIC, {"retention.ms": retention_ms})
+
+    def opened_by(node, peers):
+        established = network.connections(node.id, [peer.id for peer in peers])
+        return {found for found in established if found.local_port not in (node.port, node.controller_port)}
+
+    def opened():
+        return opened_by(sick.node, others).union(*(opened_by(other, [sick.node]) for other in others))
+
+    with sick.load() as load:
+        change_config(10**9)
+        dead = opened()
+        assert {found.peer_port for found in dead} >= {broker.port for broker in sick.cluster.brokers}
+        sick.network.drop(dead)
+        wait_until(lambda: not dead & opened(), "the nodes close the dead connections", DEAD_CONNECTION_SECONDS, 0.5)
+        assert sick.network.dropped()
+        load.wait_for_every_partition()
+        change_config(2 * 10**9)
