@@ -13,6 +13,8 @@ const SYMPTOM_LASTS: Duration = Duration::from_secs(3);
 /// A disk is slow if its commits were in so many of the last seconds that had any.
 const SLOW_SAMPLES_MIN: usize = 4;
 const SAMPLES_MAX: usize = 6;
+/// A disk without commits for this long reports no delay, because its samples may be from a fault that has ended.
+const IDLE_AFTER: Duration = Duration::from_secs(10);
 /// A node keeps pausing if it has had so many pauses within this time, and has lost a tenth of it.
 const PAUSES_MIN: usize = 3;
 const PAUSES_WINDOW: Duration = Duration::from_secs(20);
@@ -23,15 +25,13 @@ const LOST_TIME_PER_DELAY: u32 = 10;
 #[derive(Debug, Default)]
 pub(super) struct CommitDelays {
     samples: VecDeque<Duration>,
-    /// That of the last second, which is zero if it had no commit.
-    latest: Duration,
+    last_sample_at: Duration,
     last_slow_at: Duration,
 }
 
 impl CommitDelays {
     /// `delay` is zero for a second without commits.
     pub(super) fn record(&mut self, delay: Duration, now: Duration) {
-        self.latest = delay;
         if delay.is_zero() {
             return;
         }
@@ -39,6 +39,7 @@ impl CommitDelays {
             self.samples.pop_front();
         }
         self.samples.push_back(delay);
+        self.last_sample_at = now;
         if delay >= DELAY_MIN {
             self.last_slow_at = now;
         }
@@ -57,9 +58,11 @@ impl CommitDelays {
         Some(self.usual()).filter(|delay| is_recent && *delay >= DELAY_MIN)
     }
 
-    /// It includes the last second, so that a disk which became slow a little later than another does not pass as well.
-    pub(super) fn delay(&self) -> Duration {
-        self.usual().max(self.latest)
+    /// It includes the last sample, so that a disk which has had fewer slow commits than another does not pass as well.
+    pub(super) fn delay(&self, now: Duration) -> Duration {
+        let latest = self.samples.back();
+        let latest = latest.filter(|_| now < self.last_sample_at + IDLE_AFTER);
+        latest.map_or(Duration::ZERO, |latest| self.usual().max(*latest))
     }
 }
 
@@ -115,6 +118,23 @@ mod tests {
     fn the_symptom_ends_with_fast_commits_or_without_any() {
         assert_eq!(commit_symptom(&[300, 300, 300, 300, 1, 1, 1]), None);
         assert_eq!(commit_symptom(&[300, 300, 300, 300, 0, 0, 0]), None);
+    }
+
+    #[test]
+    fn the_delay_outlasts_a_second_without_commits_but_not_an_idle_disk() {
+        let slow = Duration::from_millis(300);
+        for slow_seconds in [1, 6] {
+            let mut delays = CommitDelays::default();
+            let mut now = Duration::ZERO;
+            for _ in 0..slow_seconds {
+                now += Duration::from_secs(1);
+                delays.record(slow, now);
+            }
+            let next = now + Duration::from_secs(1);
+            delays.record(Duration::ZERO, next);
+            assert_eq!(delays.delay(next), slow);
+            assert_eq!(delays.delay(now + IDLE_AFTER), Duration::ZERO);
+        }
     }
 
     #[test]

@@ -194,7 +194,7 @@ impl Watchdog {
         let findings = condition::Findings {
             symptom,
             sickness,
-            delay: commits.delay().max(self.pauses.delay()),
+            delay: commits.delay(now).max(self.pauses.delay()),
         };
         shared.publish(findings, confirmed.is_some());
     }
