@@ -1,8 +1,10 @@
-//! One process of a broker on a simulated machine, from its start to its exit: real shards, and a model of the link thread.
+//! One process of a broker on a simulated machine, from its start to its exit: real shards, the real watchdog, and a
+//! model of the link thread.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::Settings;
 use runtime::extent::ExtentPool;
@@ -14,12 +16,15 @@ use super::audit::Audit;
 use super::checker::Checker;
 use super::clients::consumer::Positions;
 use super::controller::Controller;
+use super::machine::Machine;
 use super::network::Listeners;
 use super::observer::{Identity, Observer};
 use super::settings::{self, Tuning};
 use super::shards::{Assembly, Shards};
+use super::watchdog::WatchdogThread;
 use super::world::{MachineId, World};
 use crate::shard::Shard;
+use crate::watchdog::BrokerCondition;
 
 /// How often a broker with several shards restarts with a different number of them.
 const RESIZED_PERMILLE: u64 = 200;
@@ -51,6 +56,9 @@ pub(crate) struct Broker {
     settings: Arc<Settings>,
     observer: Rc<Observer>,
     shards: RefCell<Option<Rc<Shards>>>,
+    pub(crate) condition: Arc<BrokerCondition>,
+    /// It starts with the shards.
+    watchdog: RefCell<Option<WatchdogThread>>,
     exit: Cell<Option<Exit>>,
     /// When its clean shutdown began.
     pub(crate) last_high_watermarks: RefCell<Positions>,
@@ -66,12 +74,15 @@ impl Broker {
         (ring, scheduler): (&Ring, &Rc<Scheduler>),
     ) -> Rc<Self> {
         let settings = settings::of_broker(id, &tuning_of_start(env));
+        let condition = BrokerCondition::new(settings.shards as usize, settings.log_dirs.len());
         let broker = Rc::new(Self {
             machine,
             env: env.clone(),
-            observer: Observer::start(machine, env, &settings, identity),
+            observer: Observer::start(machine, env, &settings, identity, &condition.liveness),
             settings,
             shards: RefCell::default(),
+            condition,
+            watchdog: RefCell::default(),
             exit: Cell::default(),
             last_high_watermarks: RefCell::default(),
             audit: Audit::new(id, env),
@@ -92,6 +103,24 @@ impl Broker {
 
     pub(crate) fn exit(&self) -> Option<Exit> {
         self.exit.get()
+    }
+
+    /// When the watchdog wakes up next, unless the process is paused then.
+    pub(crate) fn next_check(&self) -> Option<Duration> {
+        Some(self.watchdog.borrow().as_ref()?.next_check)
+    }
+
+    /// Runs the threads that do not depend on the shards. The link's tasks share the shards' thread here, so its
+    /// heartbeats are sent on its behalf while that is blocked.
+    pub(crate) fn run_other_threads(&self, machine: &Machine) {
+        let now = self.env.world.now();
+        let _span = tracing::info_span!("at", ?now, machine = machine.id).entered();
+        if let Some(watchdog) = self.watchdog.borrow_mut().as_mut() {
+            watchdog.check(machine);
+        }
+        if machine.blocked_until > now {
+            self.observer.send_heartbeat_from_outside(machine.own_now());
+        }
     }
 
     /// Starts a controlled shutdown.
@@ -115,6 +144,7 @@ impl Broker {
             settings: &self.settings,
             ring,
             dirs: &self.observer.dirs,
+            condition: &self.condition,
             control,
             broker_epoch,
             image: &image,
@@ -124,6 +154,13 @@ impl Broker {
         };
         self.shards.replace(Some(Rc::clone(&shards)));
         let served = shards.serve();
+        let watchdog = WatchdogThread::start(
+            &self.env,
+            &self.settings,
+            &self.condition,
+            &self.observer.dirs,
+        );
+        self.watchdog.replace(Some(watchdog));
         self.observer.serve(&shards, &image).await;
         self.listen(&shards);
         tracing::info!("broker {} serves", self.settings.node_id);

@@ -99,8 +99,11 @@ impl<'a> Cluster<'a> {
             .filter_map(|(at, machine)| Some((machine.next_due()?, at)))
             .min();
         let message = world.next_message_at();
-        let times = [start.map(|(at, _)| at), due.map(|(at, _)| at), message];
-        let next = times.into_iter().flatten().min();
+        let checks = self.nodes.iter().enumerate();
+        let checks = checks.filter_map(|(at, node)| Some((node.next_check()?, at)));
+        let check = checks.min();
+        let times = [start, check, due].into_iter().flatten().map(|(at, _)| at);
+        let next = times.chain(message).min();
         let Some(next) = next.filter(|next| *next < limit) else {
             return false;
         };
@@ -114,6 +117,8 @@ impl<'a> Cluster<'a> {
         } else if let Some((_, at)) = start.filter(|(at, _)| *at == next) {
             self.carry_out_loss(at);
             self.nodes[at].start();
+        } else if let Some((_, at)) = check.filter(|(at, _)| *at == next) {
+            self.nodes[at].run_other_threads();
         } else if let Some((_, at)) = due {
             world.record_event(at as u64);
             match self.nodes.get_mut(at) {
@@ -133,8 +138,9 @@ impl<'a> Cluster<'a> {
             let _span = tracing::info_span!("at", ?now, machine = to).entered();
             return message(); // a controller
         };
-        if node.machine.paused_until > now {
-            let at = node.machine.paused_until.min(now + REDELIVERY_DELAY);
+        let resumes_at = node.machine.thread_runs_from(now);
+        if resumes_at > now {
+            let at = resumes_at.min(now + REDELIVERY_DELAY);
             return self.env.world.send_at(at, (to, to), message);
         }
         node.run(message);

@@ -22,8 +22,8 @@ use super::checker::Checker;
 use super::elections;
 use super::plan::{EXPIRING, is_lossy};
 use super::random::Random;
-use super::settings;
 use super::world::{MachineId, World};
+use super::{settings, sick_standby};
 
 /// The machines of the controllers.
 pub(crate) const CONTROLLERS: [MachineId; 3] = [201, 202, 203];
@@ -169,10 +169,19 @@ impl Controller {
         if !is_active(&self.state.borrow()) {
             return self.world.send(to, from, Box::new(move || reply(None)));
         }
+        let is_for_sickness = matches!(request, ControlRequest::AssignReplicasToDirs(request, _) if request.keeps_min_isr);
+        let before = is_for_sickness.then(|| self.proposed_image());
         let (records, response) =
             self.decide(|image, context, random| request.decide(image, context, random));
         self.propose(records, from, Some((reply, response)));
+        if let Some(before) = before {
+            sick_standby::check(&self.world, &before, &self.proposed_image());
+        }
         self.run_periodic_tasks();
+    }
+
+    fn proposed_image(&self) -> ClusterImage {
+        self.state.borrow().active.as_ref().unwrap().image.clone()
     }
 
     /// Runs a rule on the state of the active controller.
@@ -338,20 +347,37 @@ impl Controller {
 
     /// The active controller is gone; another one follows it after a while.
     pub(crate) fn move_to(self: &Rc<Self>, at: MachineId) {
-        let Some(mut former) = self.state.borrow_mut().active.take() else {
+        if self.state.borrow().active.is_none() {
             return; // an election is in progress
+        }
+        self.resign();
+        let latency = self.state.borrow_mut().random.between(ELECTION_DURATION);
+        let due = self.world.now() + Duration::from_micros(latency);
+        let controller = Rc::clone(self);
+        self.world
+            .send_at(due, (at, at), Box::new(move || controller.elect(at)));
+    }
+
+    /// Elects a controller after [`Self::resign`].
+    pub(crate) fn restore_quorum(self: &Rc<Self>) {
+        self.elect(CONTROLLERS[0]);
+    }
+
+    /// The active controller is gone, and no other is elected.
+    pub(crate) fn resign(&self) {
+        let Some(mut former) = self.state.borrow_mut().active.take() else {
+            return;
         };
         tracing::info!("controller {} is no longer active", former.at);
         let before = self.image();
-        let latency = {
+        {
             let state = &mut *self.state.borrow_mut();
             // a prefix of the uncommitted records may have reached the next leader
             let kept = state.random.below(former.proposals.len() as u64 + 1);
             let kept = former.proposals.iter().take(usize::try_from(kept).unwrap());
             let records: Vec<_> = kept.flat_map(|proposal| proposal.records.clone()).collect();
             state.append(&records);
-            Duration::from_micros(state.random.between(ELECTION_DURATION))
-        };
+        }
         self.check(&before);
         for proposal in former.proposals.drain(..) {
             if let Some((reply, _)) = proposal.reply {
@@ -359,10 +385,6 @@ impl Controller {
                     .send(former.at, proposal.from, Box::new(move || reply(None)));
             }
         }
-        let controller = Rc::clone(self);
-        let due = self.world.now() + latency;
-        self.world
-            .send_at(due, (at, at), Box::new(move || controller.elect(at)));
     }
 
     fn elect(self: &Rc<Self>, at: MachineId) {

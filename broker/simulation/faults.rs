@@ -71,6 +71,7 @@ impl Cluster<'_> {
             }
             Fault::MoveController { to } => self.env.controller.move_to(CONTROLLERS[to]),
             Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(SLOW_LATENCY),
+            Fault::Gray { broker, fault } => self.begin_gray_fault(broker, fault, until),
             Fault::Disk {
                 broker,
                 directory,
@@ -100,6 +101,7 @@ impl Cluster<'_> {
                 }
             }
             Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(USUAL_LATENCY),
+            Fault::Gray { broker, fault } => self.end_gray_fault(broker, fault),
             Fault::Disk { broker, fault, .. } => {
                 let node = self.node(broker);
                 node.machine.host.repair_disks();
@@ -133,7 +135,11 @@ impl Cluster<'_> {
         *world.network_latency.borrow_mut() = NetworkLatency::low();
         self.wake_replaced();
         for node in &mut self.nodes {
-            node.machine.paused_until = Duration::ZERO;
+            node.machine.resume();
+            self.env
+                .listeners
+                .connections
+                .lower_firewall(node.machine.id);
             node.machine.host.set_latency(USUAL_LATENCY);
             node.machine.host.repair_disks();
             if node.machine.is_running() {

@@ -8,6 +8,8 @@ use super::clients::consumer::ConsumerConfig;
 use super::clients::transaction::LAST_EPOCH;
 use super::clients::transactional_producer;
 use super::corruption::{Corruption, CorruptionKind};
+use super::gray_faults::GrayFault;
+use super::gray_phase::GrayPhase;
 use super::host::{DiskFault, Stop};
 use super::lasting_faults::{Condition, LastingFaults};
 use super::plan::{
@@ -49,6 +51,8 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("quotas", 200, quotas),
     ("maintenance", 250, maintenance),
     ("lasting-faults", 250, lasting_faults),
+    ("gray-faults", 150, gray_faults),
+    ("gray-phase", 250, gray_phase),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
@@ -57,6 +61,10 @@ const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
 const SMALL_TAIL_BYTES: usize = 4 << 10;
 /// So slow that retention is due several times during a round.
 const SLOW_CLEANER_BYTES_PER_SECOND: u32 = 1_500;
+
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    FEATURES.iter().map(|(name, ..)| *name)
+}
 
 /// Adds the features that the seed draws, or else exactly those that are named.
 pub(crate) fn add(plan: &mut Plan, named: Option<&[&str]>) {
@@ -265,6 +273,54 @@ fn outage(plan: &mut Plan, random: &mut Random) {
         _ => disk_fault(plan, random, broker),
     };
     plan.outage = Some((broker, fault));
+}
+
+/// Each lasts about as long as the watchdog takes to act, so that it ends before or after that.
+fn gray_faults(plan: &mut Plan, random: &mut Random) {
+    for _ in 0..random.between((1, 2)) {
+        let (fault, lengths_ms) = random.choose(&[
+            (GrayFault::SlowVolume, [5_000, 7_000]),
+            (GrayFault::BlockedShards, [3_000, 9_000]),
+            (GrayFault::CutFromController, [3_000, 5_000]),
+            (GrayFault::Firewall, [2_000, 5_000]),
+            (GrayFault::DroppedConnections, [1_000, 4_000]),
+            (GrayFault::RepeatedPauses, [5_000, 7_000]),
+        ]);
+        let broker = any_broker(plan, random);
+        let lasts = any_duration(random, &lengths_ms);
+        add_fault(plan, random, lasts, Fault::Gray { broker, fault });
+    }
+}
+
+fn gray_phase(plan: &mut Plan, random: &mut Random) {
+    let leader = |fault| GrayPhase::OneBroker { fault, position: 0 };
+    let follower = |fault| GrayPhase::OneBroker { fault, position: 1 };
+    let phase = random.choose(&[
+        leader(GrayFault::SlowVolume),
+        follower(GrayFault::SlowVolume),
+        leader(GrayFault::DroppedConnections),
+        leader(GrayFault::RepeatedPauses),
+        follower(GrayFault::BlockedShards),
+        leader(GrayFault::BlockedShards),
+        follower(GrayFault::CutFromController),
+        leader(GrayFault::CutFromController),
+        follower(GrayFault::RepeatedPauses),
+        leader(GrayFault::Firewall),
+        GrayPhase::AllVolumesSlow,
+        GrayPhase::NoQuorum,
+    ]);
+    add_gray_phase(plan, phase);
+}
+
+/// Also gives the plan the topic and the timeouts that the phase needs.
+pub(crate) fn add_gray_phase(plan: &mut Plan, phase: GrayPhase) {
+    if plan.topics.iter().all(|topic| topic.replicas < 3) {
+        output_topic(plan);
+    }
+    if matches!(phase, GrayPhase::OneBroker { fault, .. } if fault == GrayFault::Firewall) {
+        plan.tuning.timeouts = plan.tuning.timeouts.max(Timeouts::LongLag);
+    }
+    plan.gray_phase = Some(phase);
 }
 
 fn lasting_faults(plan: &mut Plan, random: &mut Random) {

@@ -31,6 +31,11 @@
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
+//! | `GrayFailureIsMasked` | while one broker has a gray failure and all other nodes are well, all partitions with three replicas accept writes within 100 ms for 4 s, with their other replicas in the ISR, within the session timeout, the replica lag time and 20 s |
+//! | `FencedBrokerSendsClientsAway` | a broker that has been fenced for 4 s and reaches its peers serves no stale metadata, on an old or a new connection |
+//! | `LeadersServeWithoutQuorum` | while there is no active controller, no broker sends its clients away, and writes keep their latency |
+//! | `StandbyKeepsMinIsr` | a sick replica that goes on standby never leaves fewer than two replicas in the ISR, or fewer than `min.insync.replicas` |
+//! | `EquallySlowReplicasStay` | while all disks are equally slow, no replica of a partition with writes goes on standby |
 //! | `ClusterRecovers` | within 60 s after the faults stop (600 s under quotas), every client finishes, every partition accepts and serves records, and all replicas are equal |
 //!
 //! Those about lost records hold for the topics `relaxed` and `unclean` until their first unclean election, and not for `expiring`.

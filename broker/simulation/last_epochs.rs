@@ -19,7 +19,7 @@ impl Cluster<'_> {
         for node in self
             .nodes
             .iter_mut()
-            .filter(|node| node.machine.paused_until <= now)
+            .filter(|node| node.machine.thread_runs_from(now) == now)
         {
             let Some(shards) = node.broker.as_ref().and_then(|broker| broker.shards()) else {
                 continue;

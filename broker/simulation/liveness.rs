@@ -1,17 +1,22 @@
 //! The liveness checks. After the faults, every ISR is full, every partition accepts writes, and everything is read once
-//! more. During an outage, the healthy replicas accept writes.
+//! more. During an outage, the healthy replicas accept writes, and a fenced broker sends its clients away.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use metadata::image::PartitionImage;
 use protocol::partition_id::PartitionId;
+use runtime::tasks;
 
 use super::clients::consumer::{Isolation, Positions};
 use super::clients::{Client, ClientContext, all_topics};
 use super::plan::{TopicPlan, is_compacted};
 use super::world::MachineId;
+
+/// For how long a fenced broker that reaches its peers may still serve its stale metadata.
+const STALE_METADATA_MAX: Duration = Duration::from_secs(4);
 
 /// What a task of the simulation is waiting for, for the report if that never comes.
 #[derive(Debug, Default)]
@@ -188,6 +193,35 @@ pub(crate) async fn write_without(
             break;
         }
         client.pause((100, 200)).await;
+    }
+    progress.finish();
+}
+
+/// Waits until a broker that is cut off from the controller has been fenced for a while. Then neither an old nor a new
+/// connection may get metadata that lists it.
+pub(crate) async fn check_fenced_broker(
+    context: Rc<ClientContext>,
+    broker: MachineId,
+    progress: Rc<Progress>,
+) {
+    let env = &context.env;
+    let connected = Client::new(&context, "connected");
+    progress.wait_for(format!("broker {broker} to be fenced"));
+    connected.refresh_from(broker).await;
+    while env.controller.image().is_active(broker.into()) {
+        connected.pause((100, 200)).await;
+    }
+    tasks::sleep(STALE_METADATA_MAX).await;
+    for client in [connected, Client::new(&context, "new")] {
+        let response = client.call(broker, &all_topics()).await;
+        let mut listed = response.iter().flat_map(|response| &response.brokers);
+        if listed.any(|listed| listed.node_id == i32::from(broker)) {
+            let detail = format!(
+                "broker {broker} still lists itself to a {} client",
+                client.name
+            );
+            env.world.report("FencedBrokerSendsClientsAway", detail);
+        }
     }
     progress.finish();
 }

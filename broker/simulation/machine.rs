@@ -6,10 +6,15 @@ use std::time::Duration;
 use runtime::clock;
 use runtime::ring::{Ring, Simulator};
 use runtime::tasks::{Scheduler, SimulatedThread};
+use runtime::timeline::nanos;
 
 use super::host::{Host, Stop};
 use super::network::Listeners;
 use super::world::{MachineId, World};
+
+/// A machine that keeps pausing does so at the start of each such interval.
+const PAUSE_INTERVAL: Duration = Duration::from_millis(1_500);
+const PAUSE_LENGTH: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Machine {
@@ -23,6 +28,9 @@ pub(crate) struct Machine {
     pub(crate) wall_ahead_ms: i64,
     /// It is paused until then.
     pub(crate) paused_until: Duration,
+    pub(crate) keeps_pausing_until: Duration,
+    /// Its thread waits in the kernel until then. Unlike a pause, that stops neither the watchdog nor the heartbeats.
+    pub(crate) blocked_until: Duration,
 }
 
 #[derive(Debug)]
@@ -46,10 +54,12 @@ impl Machine {
             clock: (own, drift),
             wall_ahead_ms: 0,
             paused_until: Duration::ZERO,
+            keeps_pausing_until: Duration::ZERO,
+            blocked_until: Duration::ZERO,
         }
     }
 
-    fn own_now(&self) -> Duration {
+    pub(crate) fn own_now(&self) -> Duration {
         let (began, drift) = self.clock;
         let now = self.world.now();
         began + now + now * drift / 1_000_000
@@ -99,7 +109,29 @@ impl Machine {
         let process = self.process.as_ref()?;
         let timer = process.next_timer.map(|own| self.world_at(own));
         let due = [timer, self.host.next_due()].into_iter().flatten().min()?;
-        Some(due.max(self.paused_until))
+        Some(self.thread_runs_from(due))
+    }
+
+    /// The first moment from `time` on, and not in the past, at which the process is not paused.
+    pub(crate) fn process_runs_from(&self, time: Duration) -> Duration {
+        let time = time.max(self.paused_until).max(self.world.now());
+        if time >= self.keeps_pausing_until {
+            return time;
+        }
+        let into_interval = Duration::from_nanos(nanos(time) % nanos(PAUSE_INTERVAL));
+        time + PAUSE_LENGTH.saturating_sub(into_interval)
+    }
+
+    /// The same, at which its thread is not blocked either.
+    pub(crate) fn thread_runs_from(&self, time: Duration) -> Duration {
+        self.process_runs_from(time.max(self.blocked_until))
+    }
+
+    /// Ends all pauses, and unblocks the thread.
+    pub(crate) fn resume(&mut self) {
+        self.paused_until = Duration::ZERO;
+        self.keeps_pausing_until = Duration::ZERO;
+        self.blocked_until = Duration::ZERO;
     }
 
     /// Kills the process.

@@ -2,7 +2,7 @@
 //! A machine whose process is gone responds with a reset, one without power not at all.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
@@ -13,10 +13,14 @@ use std::time::Duration;
 
 use runtime::ring::{Connecting, SimulatedSocket};
 
+use super::cluster::CLIENTS;
+use super::connections::Connections;
 use super::random::Random;
 use super::world::{MachineId, World};
 
 pub(crate) const PORT: u16 = 9092;
+/// The keepalive ends a connection between nodes this long after its packets have stopped arriving.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How long packets take.
 #[derive(Clone, Debug)]
@@ -59,6 +63,9 @@ pub(crate) struct Listeners {
     accepting: RefCell<Vec<(MachineId, Rc<Accept>)>>,
     /// Addresses that a replacement has taken over, with its machine.
     moved: RefCell<BTreeMap<IpAddr, MachineId>>,
+    /// The machines whose watchdog has shut the listener down.
+    refusing: RefCell<BTreeSet<MachineId>>,
+    pub(crate) connections: Connections,
 }
 
 impl fmt::Debug for Listeners {
@@ -73,7 +80,17 @@ impl Listeners {
         self.accepting.borrow_mut().push((machine, Rc::new(accept)));
     }
 
+    pub(crate) fn set_refusing(&self, machine: MachineId, is_refusing: bool) {
+        let mut refusing = self.refusing.borrow_mut();
+        if is_refusing {
+            refusing.insert(machine);
+        } else {
+            refusing.remove(&machine);
+        }
+    }
+
     pub(crate) fn stop(&self, machine: MachineId) {
+        self.set_refusing(machine, false);
         let old = self
             .accepting
             .borrow()
@@ -98,6 +115,9 @@ impl Listeners {
     }
 
     fn of(&self, machine: MachineId) -> Option<Rc<Accept>> {
+        if self.refusing.borrow().contains(&machine) {
+            return None;
+        }
         let listening = self.accepting.borrow();
         let found = listening.iter().find(|(at, _)| *at == machine);
         found.map(|(_, accept)| Rc::clone(accept))
@@ -128,6 +148,8 @@ struct Pipe {
     reader: RefCell<Option<Waker>>,
     /// The reading end is closed.
     is_reader_closed: Cell<bool>,
+    /// No segment arrives any more.
+    is_dropping: Cell<bool>,
 }
 
 impl Pipe {
@@ -140,6 +162,7 @@ impl Pipe {
             end: Cell::default(),
             reader: RefCell::default(),
             is_reader_closed: Cell::default(),
+            is_dropping: Cell::default(),
         })
     }
 
@@ -190,6 +213,40 @@ impl Socket {
     fn put(&self, segment: Segment) {
         put(&self.world, &self.outgoing, &self.incoming, segment);
     }
+
+    pub(crate) fn machine(&self) -> MachineId {
+        self.outgoing.link.0
+    }
+
+    pub(crate) fn peer(&self) -> MachineId {
+        self.outgoing.link.1
+    }
+
+    /// Silently drops the packets in both directions. Call this on the accepting end. A client has only its request timeout.
+    pub(crate) fn drop_packets(&self) {
+        self.world.coverage.count("connections dropped silently");
+        for pipe in [&self.incoming, &self.outgoing] {
+            pipe.is_dropping.set(true);
+            if self.peer() != CLIENTS {
+                self.fail_reader(pipe, KEEPALIVE_TIMEOUT);
+            }
+        }
+    }
+
+    /// Resets the connection from outside the thread that owns this end.
+    pub(crate) fn reset(&self) {
+        self.put(Segment::End(End::Reset));
+        self.fail_reader(&self.incoming, Duration::ZERO);
+    }
+
+    /// The kernel of the machine that reads a pipe ends the connection after a delay.
+    fn fail_reader(&self, pipe: &Rc<Pipe>, delay: Duration) {
+        let (_, reader) = pipe.link;
+        let pipe = Rc::clone(pipe);
+        let fail = Box::new(move || pipe.finish(End::Reset));
+        self.world
+            .send_at(self.world.now() + delay, (reader, reader), fail);
+    }
 }
 
 /// Sends a segment behind those before it.
@@ -214,12 +271,16 @@ fn arrive(world: &Rc<World>, pipe: &Rc<Pipe>, back: &Rc<Pipe>) {
     let Some(segment) = pipe.in_flight.borrow_mut().pop_front() else {
         return;
     };
+    if pipe.is_dropping.get() {
+        return;
+    }
     match segment {
         Segment::Bytes(_) if pipe.is_reader_closed.get() => {
             if back.end.get() != Some(End::Reset) {
                 put(world, back, pipe, Segment::End(End::Reset));
             }
         }
+        Segment::Bytes(_) if pipe.end.get() == Some(End::Reset) => {}
         Segment::Bytes(bytes) => {
             world.record_arrival(pipe.link);
             pipe.arrived.borrow_mut().extend(bytes);
@@ -310,9 +371,13 @@ pub(crate) fn connect(
         Rc::downgrade(&pending),
     );
     let on_syn = move || {
+        if !listeners.connections.is_allowed(from, to) {
+            return;
+        }
         let result = match listeners.of(to) {
             Some(accept) => {
                 let (near, far) = Socket::pair(&shared_world, from, to);
+                listeners.connections.add(&far);
                 accept(far, SocketAddr::new(address_of(from), PORT));
                 Ok(near)
             }

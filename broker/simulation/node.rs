@@ -115,6 +115,18 @@ impl Node {
         self.restart();
     }
 
+    /// When the watchdog of its process runs next.
+    pub(crate) fn next_check(&self) -> Option<Duration> {
+        let due = self.broker.as_ref()?.next_check()?;
+        Some(self.machine.process_runs_from(due))
+    }
+
+    pub(crate) fn run_other_threads(&self) {
+        if let Some(broker) = &self.broker {
+            broker.run_other_threads(&self.machine);
+        }
+    }
+
     /// Kills the process; the next one starts soon, unless its start is planned already.
     pub(crate) fn restart(&mut self) {
         self.stop(Stop::Process);

@@ -8,21 +8,25 @@ use std::time::Duration;
 
 use config::Settings;
 use controller::features;
+use host::liveness::Liveness;
 use host::log_dir::{LogDir, LogDirs, ids};
 use metadata::delta::MetadataDelta;
 use metadata::difference::change_between;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_registration_request::{Feature, Listener};
-use protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest};
+use protocol::messages::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
+};
 use protocol::types::Uuid;
 use quorum::link::incarnation::{NO_EPOCH, successor_epoch};
+use quorum::link::needs_fencing;
 use quorum::{
     self, ControlHandle, ControlQueue, ControlRequest, ControlResponse, ControllerApi,
     ControllerCall,
 };
 use runtime::event::Event;
-use runtime::tasks;
+use runtime::{clock, tasks};
 
 use super::broker::{Environment, Exit};
 use super::network::{PORT, address_of};
@@ -38,6 +42,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const SHORT_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the response to a change waits for this broker to apply the change.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+const HEARTBEAT_VERSION: i16 = 2;
 
 /// The broker's identity, as stored in its log directories.
 #[derive(Clone, Copy, Debug)]
@@ -77,12 +82,25 @@ enum Phase {
     Replaced,
 }
 
+/// `phase` is that in which the heartbeat was sent.
+fn record_heartbeat(
+    liveness: &Liveness,
+    phase: Phase,
+    response: &BrokerHeartbeatResponse,
+    now: Duration,
+) {
+    if response.error_code == ErrorCode::None.code() {
+        liveness.record_heartbeat(response.is_fenced && phase == Phase::Serving, now);
+    }
+}
+
 pub(crate) struct Observer {
     machine: MachineId,
     env: Environment,
     settings: Arc<Settings>,
     identity: Rc<Cell<Identity>>,
     pub(crate) dirs: LogDirs,
+    liveness: Arc<Liveness>,
     /// The metadata as far as it has come here.
     image: RefCell<Arc<ClusterImage>>,
     /// The shards to which new images are published.
@@ -100,6 +118,7 @@ impl Observer {
         env: &Environment,
         settings: &Arc<Settings>,
         identity: &Rc<Cell<Identity>>,
+        liveness: &Arc<Liveness>,
     ) -> Rc<Self> {
         let paths = settings.log_dirs.iter();
         let dirs = paths.zip(identity.get().directory..).map(|(path, id)| {
@@ -113,6 +132,7 @@ impl Observer {
             settings: Arc::clone(settings),
             identity: Rc::clone(identity),
             dirs: dirs.collect(),
+            liveness: Arc::clone(liveness),
             image: RefCell::new(Arc::new(ClusterImage::empty(settings::CLUSTER_ID.into()))),
             shards: RefCell::default(),
             changed: Event::default(),
@@ -260,16 +280,12 @@ impl Observer {
         let interval = self.settings.cluster.heartbeat_interval;
         loop {
             let phase = self.phase.get();
-            let request = BrokerHeartbeatRequest {
-                broker_id: self.settings.node_id,
-                broker_epoch: epoch,
-                current_metadata_offset: self.image.borrow().applied.offset,
-                want_fence: phase == Phase::Starting,
-                want_shut_down: phase == Phase::ShuttingDown,
-                offline_log_dirs: ids(&self.dirs, LogDir::is_offline),
-                ..Default::default()
-            };
-            let response = self.call(request, 2).await;
+            let request = self.heartbeat(epoch);
+            let wants_fence = request.want_fence;
+            let response = self.call(request, HEARTBEAT_VERSION).await;
+            if let Some(response) = &response {
+                record_heartbeat(&self.liveness, phase, response, clock::monotonic());
+            }
             let is_served = response
                 .as_ref()
                 .is_some_and(|response| !response.is_fenced);
@@ -279,7 +295,7 @@ impl Observer {
                 {
                     break;
                 }
-                Phase::Serving if is_served => interval,
+                Phase::Serving if is_served || wants_fence => interval,
                 Phase::Starting | Phase::Serving | Phase::ShuttingDown => SHORT_HEARTBEAT_INTERVAL,
                 Phase::ShutDown | Phase::Replaced => return,
             };
@@ -288,6 +304,44 @@ impl Observer {
         }
         self.phase.set(Phase::ShutDown);
         self.changed.notify();
+    }
+
+    fn heartbeat(&self, epoch: i64) -> BrokerHeartbeatRequest {
+        let phase = self.phase.get();
+        let node_id = self.settings.node_id;
+        let image = self.image();
+        BrokerHeartbeatRequest {
+            broker_id: node_id,
+            broker_epoch: epoch,
+            current_metadata_offset: image.applied.offset,
+            want_fence: phase == Phase::Starting
+                || needs_fencing(&image, node_id, &self.dirs, self.liveness.blocked()),
+            want_shut_down: phase == Phase::ShuttingDown,
+            offline_log_dirs: ids(&self.dirs, LogDir::is_offline),
+            ..Default::default()
+        }
+    }
+
+    /// Sends one heartbeat without the machine's thread. `now` is the time on the machine's clock.
+    pub(crate) fn send_heartbeat_from_outside(&self, now: Duration) {
+        let world = &self.env.world;
+        let controller = Rc::clone(&self.env.controller);
+        let to = controller.active_machine();
+        if world.is_link_down(self.machine, to) {
+            return;
+        }
+        let request = self.heartbeat(self.epoch.get().unwrap());
+        let request = request.into_control(HEARTBEAT_VERSION);
+        let liveness = Arc::clone(&self.liveness);
+        let phase = self.phase.get();
+        let reply = Box::new(move |response: Option<ControlResponse>| {
+            if let Some(response) = response.and_then(BrokerHeartbeatRequest::unwrap_response) {
+                record_heartbeat(&liveness, phase, &response, now);
+            }
+        });
+        // The reply runs on the controller's machine, because a message to this one would wait for its thread.
+        let message = move || controller.handle((to, to), &request, reply);
+        world.send(self.machine, to, Box::new(message));
     }
 
     /// Forwards the shards' requests to the controllers.

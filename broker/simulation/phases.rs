@@ -1,5 +1,5 @@
-//! The course of a seed: a burst without any fault, the faults under load, recovery, an outage of one broker, faults that
-//! last, and the last checks. The time limits of the liveness invariants are here.
+//! The course of a seed: a burst without any fault, the faults under load, recovery, an outage of one broker, a gray
+//! failure, faults that last, and the last checks. The time limits of most liveness invariants are here.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -88,6 +88,10 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     cluster.check_healed();
     if let Some((broker, fault)) = &plan.outage {
         cluster.run_outage(*broker, fault);
+        cluster.recover();
+    }
+    if let Some(phase) = plan.gray_phase {
+        cluster.run_gray_phase(phase);
         cluster.recover();
     }
     if let Some(faults) = &plan.lasting_faults {

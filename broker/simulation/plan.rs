@@ -7,6 +7,8 @@ use protocol::partition_id::PartitionId;
 use super::clients::consumer::ConsumerConfig;
 use super::corruption::Corruption;
 use super::features;
+use super::gray_faults::GrayFault;
+use super::gray_phase::GrayPhase;
 use super::host::{DiskFault, Stop};
 use super::lasting_faults::LastingFaults;
 use super::network::NetworkLatency;
@@ -133,6 +135,10 @@ pub(crate) enum Fault {
     SlowDisk {
         broker: MachineId,
     },
+    Gray {
+        broker: MachineId,
+        fault: GrayFault,
+    },
     /// The device of one log directory is at fault. The operator restarts a broker that has taken it offline.
     Disk {
         broker: MachineId,
@@ -230,7 +236,9 @@ pub(crate) struct Plan {
     pub(crate) workload: Workload,
     /// A fault of one broker that comes when the cluster has recovered, and lasts until the others have taken over.
     pub(crate) outage: Option<(MachineId, Fault)>,
-    /// They come after that, and last until leadership has come to rest.
+    /// It comes after that, and lasts until all partitions serve as usual.
+    pub(crate) gray_phase: Option<GrayPhase>,
+    /// They come next, and last until leadership has come to rest.
     pub(crate) lasting_faults: Option<LastingFaults>,
     /// With its earliest time.
     pub(crate) corruption: Option<(Duration, Corruption)>,
@@ -294,6 +302,7 @@ impl Plan {
             tuning: Tuning::default(),
             workload: Workload::default(),
             outage: None,
+            gray_phase: None,
             lasting_faults: None,
             corruption: None,
         }

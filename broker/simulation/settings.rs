@@ -29,6 +29,8 @@ const SCRUB_BYTES_PER_SECOND: f64 = 1e8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timeouts {
     Short,
+    /// As `Short`, but a leader notices that it is unreachable before its followers lag.
+    LongLag,
     /// Later than a coordinator's write times out, as with the default settings.
     Long,
 }
@@ -37,7 +39,7 @@ impl Timeouts {
     /// `broker.session.timeout.ms`.
     pub(crate) fn session(self) -> Duration {
         match self {
-            Self::Short => Duration::from_secs(2),
+            Self::Short | Self::LongLag => Duration::from_secs(2),
             Self::Long => Duration::from_secs(9),
         }
     }
@@ -46,6 +48,7 @@ impl Timeouts {
     pub(crate) fn replica_lag(self) -> Duration {
         match self {
             Self::Short => Duration::from_millis(1_500),
+            Self::LongLag => Duration::from_secs(6),
             Self::Long => Duration::from_secs(8),
         }
     }

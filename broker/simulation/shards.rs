@@ -33,6 +33,7 @@ use crate::partition::Partition;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::{ACCEPTOR, Parts, Shard, balancing, run};
+use crate::watchdog::BrokerCondition;
 
 /// How often one shard is late with a metadata change.
 const LATE_PERMILLE: u64 = 300;
@@ -57,6 +58,7 @@ pub(crate) struct Assembly<'a> {
     pub(crate) settings: &'a Arc<Settings>,
     pub(crate) ring: &'a Ring,
     pub(crate) dirs: &'a LogDirs,
+    pub(crate) condition: &'a Arc<BrokerCondition>,
     pub(crate) control: ControlHandle,
     pub(crate) broker_epoch: i64,
     pub(crate) image: &'a Arc<ClusterImage>,
@@ -158,7 +160,6 @@ impl Assembly<'_> {
         let placement = placer.place(self.image, &change);
         let relaxed_topics = self.open_relaxed_topics();
         relaxed_topics.update(self.image, &change, settings.durability);
-        let condition = crate::watchdog::BrokerCondition::new(stores.len(), self.dirs.len());
         let shard = |(index, stores)| {
             let parts = Parts {
                 ring: self.ring.clone(),
@@ -170,7 +171,7 @@ impl Assembly<'_> {
                 broker_epoch: self.broker_epoch,
                 relaxed_topics: Arc::clone(&relaxed_topics),
                 unrecovered: Arc::clone(&fenced),
-                condition: Arc::clone(&condition),
+                condition: Arc::clone(self.condition),
                 security: Arc::clone(&security),
             };
             let shard = Rc::new(Shard::new(index, Arc::clone(settings), parts));

@@ -35,8 +35,9 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let simplifications: [fn(&mut Plan); 11] = [
+    let simplifications: [fn(&mut Plan); 12] = [
         |plan| plan.outage = None,
+        |plan| plan.gray_phase = None,
         |plan| plan.corruption = None,
         |plan| plan.workload = Workload::default(),
         |plan| plan.transforms.clear(),

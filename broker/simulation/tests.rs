@@ -15,6 +15,9 @@ use std::time::Duration;
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use super::controller::CONTROLLERS;
+use super::features;
+use super::gray_faults::GrayFault;
+use super::gray_phase::GrayPhase;
 use super::host::Stop;
 use super::invariants::Violation;
 use super::lasting_faults::{Condition, LastingFaults};
@@ -112,6 +115,13 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<u64, &'static str> {
 #[test]
 fn fixed_seeds_keep_every_invariant() {
     assert_eq!(run_all(&seeds_or(0..SAMPLE)), BTreeMap::new());
+}
+
+#[test]
+fn the_sample_draws_every_feature() {
+    let drawn = Vec::from_iter((0..SAMPLE).flat_map(|seed| Plan::from_seed(seed, None).features));
+    let missing = Vec::from_iter(features::names().filter(|name| !drawn.contains(name)));
+    assert!(missing.is_empty(), "no seed has {missing:?}");
 }
 
 /// A destructive fault is left out when a correct cluster could lose data by it, so the sample alone may miss one.
@@ -334,4 +344,101 @@ fn a_follower_that_was_rejected_joins_later() {
         (3_900, 1_200, cut_from(CONTROLLERS[0])),
         (4_700, 1_500, Fault::ControlledShutdown { broker: 2 }),
     ]);
+}
+
+/// Runs a gray phase without earlier faults, and checks that it has these events.
+fn gray_phase_has(phase: GrayPhase, events: &[&str]) {
+    init_logging();
+    let mut plan = Plan {
+        brokers: 3,
+        transforms: Vec::new(),
+        moves: 0,
+        faults: Vec::new(),
+        end: 2 * START,
+        ..Plan::basic(0)
+    };
+    features::add_gray_phase(&mut plan, phase);
+    let report = run(&plan, &pool());
+    assert_eq!(report.violation, None);
+    for event in events {
+        let is_reached = report.coverage.contains_key(event);
+        assert!(is_reached, "{phase:?} has no {event}: {report:?}");
+    }
+}
+
+fn on_leader(fault: GrayFault) -> GrayPhase {
+    GrayPhase::OneBroker { fault, position: 0 }
+}
+
+#[test]
+fn a_replica_on_a_slow_volume_goes_on_standby() {
+    for position in [0, 1] {
+        let fault = GrayFault::SlowVolume;
+        gray_phase_has(
+            GrayPhase::OneBroker { fault, position },
+            &[
+                "quiet periods for a slow disk",
+                "sick replicas that left the ISR",
+            ],
+        );
+    }
+}
+
+#[test]
+fn a_broker_with_blocked_shards_is_fenced() {
+    gray_phase_has(
+        on_leader(GrayFault::BlockedShards),
+        &["blocked brokers that sent their clients away"],
+    );
+}
+
+#[test]
+fn a_broker_that_is_cut_from_the_controller_sends_its_clients_away() {
+    gray_phase_has(
+        on_leader(GrayFault::CutFromController),
+        &["cut off brokers that sent their clients away"],
+    );
+}
+
+#[test]
+fn an_unreachable_leader_hands_over() {
+    gray_phase_has(
+        on_leader(GrayFault::Firewall),
+        &[
+            "quiet periods for an unreachable leader",
+            "sick replicas that left the ISR",
+        ],
+    );
+}
+
+#[test]
+fn a_broker_replaces_its_dropped_connections() {
+    gray_phase_has(
+        on_leader(GrayFault::DroppedConnections),
+        &["connections dropped silently", "gray failures masked"],
+    );
+}
+
+#[test]
+fn a_replica_on_a_node_that_keeps_pausing_goes_on_standby() {
+    gray_phase_has(
+        on_leader(GrayFault::RepeatedPauses),
+        &[
+            "quiet periods for pauses",
+            "sick replicas that left the ISR",
+        ],
+    );
+}
+
+#[test]
+fn a_replica_stays_while_all_volumes_are_slow() {
+    gray_phase_has(
+        GrayPhase::AllVolumesSlow,
+        &["symptoms while all volumes are slow"],
+    );
+}
+
+#[test]
+fn a_leader_keeps_its_clients_without_a_quorum() {
+    gray_phase_has(GrayPhase::NoQuorum, &["phases without a quorum"]);
 }

@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    fn is_link_down(&self, from: MachineId, to: MachineId) -> bool {
+    pub(crate) fn is_link_down(&self, from: MachineId, to: MachineId) -> bool {
         let powered_off = self.powered_off.borrow();
         powered_off.contains(&to) || (from != to && self.down_links.borrow().contains(&(from, to)))
     }

@@ -6,6 +6,7 @@ pub(crate) mod burst;
 pub(crate) mod consumer;
 pub(crate) mod group;
 pub(crate) mod idempotent;
+pub(crate) mod latency_probe;
 pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod table;
@@ -232,9 +233,10 @@ impl Client {
         self.refresh_from(self.any_broker()).await;
     }
 
-    pub(crate) async fn refresh_from(&self, broker: MachineId) {
+    /// Returns whether the broker has responded.
+    pub(crate) async fn refresh_from(&self, broker: MachineId) -> bool {
         let Some(response) = self.call(broker, &all_topics()).await else {
-            return;
+            return false;
         };
         let topics = response
             .topics
@@ -257,6 +259,7 @@ impl Client {
             Some(Topic { name, id, leaders })
         });
         *self.topics.borrow_mut() = topics.collect();
+        true
     }
 
     /// Refreshes until it knows a topic.

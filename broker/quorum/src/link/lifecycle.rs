@@ -12,6 +12,7 @@ use futures_lite::future;
 use host::liveness::{BlockedThreads, Liveness};
 use host::log_dir::{LogDir, LogDirs, ids};
 use host::logging::names::error_name;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
@@ -107,14 +108,16 @@ pub(super) async fn send_heartbeats(
     interval: Duration,
     commands: Receiver<LifecycleCommand>,
 ) {
+    let node_id = state.identity.node_id;
     let (mut channel, mut phase) = (None, Phase::Starting);
     let mut waiting: Option<SyncSender<()>> = None;
     let mut last_success_at = clock::monotonic();
     loop {
         let blocked = liveness.blocked();
-        let should_be_fenced = should_be_fenced(&state, &dirs, blocked);
+        let should_be_fenced =
+            state.should_be_fenced() || needs_fencing(&state.image(), node_id, &dirs, blocked);
         let request = heartbeat(&state, &dirs, epoch, phase, should_be_fenced);
-        let timeout = if phase == Phase::ShuttingDown && is_last_unfenced(&state) {
+        let timeout = if phase == Phase::ShuttingDown && is_last_unfenced(&state.image(), node_id) {
             LAST_BROKER_HEARTBEAT_TIMEOUT
         } else {
             HEARTBEAT_TIMEOUT
@@ -212,8 +215,7 @@ pub(super) async fn handle_commands(state: Rc<LinkState>, commands: Receiver<Lif
 }
 
 /// Whether all other brokers are fenced.
-fn is_last_unfenced(state: &LinkState) -> bool {
-    let (image, local_id) = (state.image(), state.identity.node_id);
+fn is_last_unfenced(image: &ClusterImage, local_id: i32) -> bool {
     let mut others = image
         .brokers
         .values()
@@ -221,12 +223,18 @@ fn is_last_unfenced(state: &LinkState) -> bool {
     others.all(|broker| broker.fenced)
 }
 
-/// The last broker stays unfenced while a shard is blocked, because its other shards may still serve.
-fn should_be_fenced(state: &LinkState, dirs: &LogDirs, blocked: BlockedThreads) -> bool {
-    state.should_be_fenced()
-        || dirs.iter().any(|dir| dir.needs_fencing())
+/// Whether a broker asks to be fenced because of its directories or its threads. The last broker stays unfenced while a
+/// shard is blocked, because its other shards may still serve.
+#[must_use]
+pub fn needs_fencing(
+    image: &ClusterImage,
+    node_id: i32,
+    dirs: &LogDirs,
+    blocked: BlockedThreads,
+) -> bool {
+    dirs.iter().any(|dir| dir.needs_fencing())
         || blocked.controller
-        || (blocked.shard && !is_last_unfenced(state))
+        || (blocked.shard && !is_last_unfenced(image, node_id))
 }
 
 fn heartbeat(

@@ -61,6 +61,7 @@ use self::cluster_id::ClusterIdSearch;
 use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Transport, call};
 use self::early_listener::EarlyListener;
 use self::lifecycle::LifecycleCommand;
+pub use self::lifecycle::needs_fencing;
 use self::observer::{MetadataObserver, ReplicaIdentity};
 pub use self::publisher::Publish;
 use self::publisher::Publisher;
