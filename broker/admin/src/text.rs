@@ -108,9 +108,24 @@ pub fn with_causes(error: &anyhow::Error) -> String {
     text
 }
 
+/// Truncates an error message for a report of bounded size.
+pub fn truncated_error(message: &str) -> String {
+    const BYTES_MAX: usize = 800;
+    if message.len() <= BYTES_MAX {
+        return message.to_owned();
+    }
+    format!("{}...", &message[..message.floor_char_boundary(BYTES_MAX)])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_error_is_truncated_between_characters() {
+        assert_eq!(truncated_error("refused"), "refused");
+        assert_eq!(truncated_error(&"€".repeat(900)), "€".repeat(266) + "...");
+    }
 
     #[test]
     fn sizes_and_long_lists_are_short() {

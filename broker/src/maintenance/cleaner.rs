@@ -35,6 +35,7 @@ pub(crate) struct FreeThread(Sender<Work>);
 /// A round to run.
 struct Work {
     job: CleanJob,
+    abandoned: Receiver<()>,
     groups: Sender<CleanedGroup>,
     swapped: Receiver<bool>,
     done: Sender<Result<Round, CleanError>>,
@@ -78,13 +79,15 @@ impl Cleaner {
 }
 
 impl FreeThread {
-    /// Runs a round. `swap` swaps each finished segment into the log, and returns whether it succeeded.
+    /// Runs a round. `swap` swaps each finished segment into the log, and returns whether it succeeded. A message on
+    /// `abandoned` frees the thread without a wait for the round's I/O, which may never complete.
     ///
     /// # Errors
     /// As [`clean`].
     pub(crate) async fn run(
         self,
         job: CleanJob,
+        abandoned: Receiver<()>,
         swap: impl AsyncFn(CleanedGroup) -> bool,
     ) -> Result<Round, CleanError> {
         let (groups, finished) = async_channel::bounded(1);
@@ -92,6 +95,7 @@ impl FreeThread {
         let (done, result) = async_channel::bounded(1);
         let work = Work {
             job,
+            abandoned,
             groups,
             swapped,
             done,
@@ -187,8 +191,15 @@ impl Worker {
                 Err(CleanError::Superseded)
             }
         };
+        let abandonment = async {
+            match work.abandoned.recv().await {
+                Ok(()) => Err(CleanError::Superseded),
+                Err(_) => std::future::pending().await,
+            }
+        };
         self.running.fetch_add(1, Ordering::Relaxed);
-        let result = clean(ring, pool, &work.job, swap).await;
+        let result =
+            futures_lite::future::or(clean(ring, pool, &work.job, swap), abandonment).await;
         self.running.fetch_sub(1, Ordering::Relaxed);
         drop(work.done.try_send(result));
     }

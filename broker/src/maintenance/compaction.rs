@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use admin::text::truncated_error;
 use config::Settings;
 use config::effective::CleanerSettings;
 use config::topic::TopicConfig;
@@ -38,36 +39,41 @@ const CANCELLATION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 type Uncleanable = HashMap<PartitionId, Failed>;
 
 /// What the last scan of a shard's logs has found.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CleanerStatus {
     /// The highest dirty ratio of the logs that were due.
     pub(crate) dirty_ratio_max: f64,
     /// When a scan or a round last ended.
     pub(crate) last_run: Option<Duration>,
     pub(crate) uncleanable: usize,
+    /// The name of one uncleanable log, and its error.
+    pub(crate) error: Option<String>,
 }
 
 struct Failed {
     partition: Weak<Partition>,
+    /// The name of the log, and the error of its round.
+    error: String,
     was_corrupt: bool,
     /// After a lack of space: the free bytes and the time, either of which allows another round.
     retry_from: Option<(u64, Duration)>,
 }
 
 impl Failed {
-    fn of(partition: &Rc<Partition>) -> Self {
+    fn of(partition: &Rc<Partition>, error: &CleanError) -> Self {
         Self {
             partition: Rc::downgrade(partition),
+            error: truncated_error(&format!("{}: {error}", partition.log().id())),
             was_corrupt: partition.log().is_corrupt(),
             retry_from: None,
         }
     }
 
-    fn for_space(partition: &Rc<Partition>, free_bytes: u64) -> Self {
+    fn for_space(partition: &Rc<Partition>, error: &CleanError, free_bytes: u64) -> Self {
         let more_bytes = free_bytes.saturating_add(free_bytes / MORE_SPACE_ONE_IN);
         Self {
             retry_from: Some((more_bytes, clock::monotonic() + SPACE_RETRY_INTERVAL)),
-            ..Self::of(partition)
+            ..Self::of(partition, error)
         }
     }
 
@@ -88,6 +94,7 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
         uncleanable.retain(|id, failed| {
             let open = shard.partitions.get(*id);
             open.is_some_and(|open| failed.applies_to(&open))
+                && config_if_compacted(&shard, *id).is_some()
         });
         if !compact_all(&shard, &cleaner, &mut uncleanable).await {
             let backoff = shard.current_settings.borrow().cleaner.backoff;
@@ -127,11 +134,13 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             Next::Continue => {}
             Next::BackOff => continues = false,
             // A smaller log may still fit, and free space for this one.
-            Next::WaitForSpace => {
-                uncleanable.insert(id, Failed::for_space(&due.partition, free_bytes));
+            Next::WaitForSpace(error) => {
+                uncleanable.insert(id, Failed::for_space(&due.partition, &error, free_bytes));
                 continues = false;
             }
-            Next::Uncleanable => drop(uncleanable.insert(id, Failed::of(&due.partition))),
+            Next::Uncleanable(error) => {
+                uncleanable.insert(id, Failed::of(&due.partition, &error));
+            }
         }
     }
     has_run && continues
@@ -164,6 +173,11 @@ async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Vec<Par
         dirty_ratio_max: queue.first().map_or(0.0, |(ratio, _)| *ratio),
         last_run: Some(clock::monotonic()),
         uncleanable: uncleanable.len(),
+        error: uncleanable
+            .values()
+            .map(|failed| &failed.error)
+            .min()
+            .cloned(),
     };
     queue.into_iter().map(|(_, id)| id).collect()
 }
@@ -181,6 +195,9 @@ async fn find_due(shard: &Rc<Shard>, id: PartitionId) -> Option<Due> {
     let config = config_if_compacted(shard, id)?;
     runtime::tasks::yield_now().await;
     let partition = retention::open_if_exists(shard, topic, id).await?;
+    if shard.disks.is_offline(partition.log()) {
+        return None;
+    }
     let lags = lags(&config);
     let cleanable = match partition.log().cleanable(&lags, clock::now_ms()).await {
         Ok(found) => found.filter(|cleanable| cleanable.is_due(&lags))?,
@@ -204,9 +221,9 @@ enum Next {
     /// The round ran out of file descriptors or memory.
     BackOff,
     /// Every further round would take the disk below its reserve and fail again.
-    WaitForSpace,
+    WaitForSpace(CleanError),
     /// The replica is uncleanable until it is reopened.
-    Uncleanable,
+    Uncleanable(CleanError),
 }
 
 /// Runs one round and logs its result.
@@ -239,7 +256,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
         Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(CleanError::Io(error)) if is_full(&error) => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried when the disk has more space: {error}");
-            Next::WaitForSpace
+            Next::WaitForSpace(CleanError::Io(error))
         }
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
@@ -250,7 +267,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
                 partition = %log.id(),
                 "compaction failed; the partition is uncleanable until a restart: {error}"
             );
-            Next::Uncleanable
+            Next::Uncleanable(error)
         }
     }
 }
@@ -294,15 +311,21 @@ async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round
     let rate = job.rate.clone();
     let set_rate = |current: &Settings| rate.set(current.cleaner.bytes_per_second);
     let is_cancelled = Arc::clone(&job.is_cancelled);
+    let (abandon, abandoned) = async_channel::bounded(1);
     let watching = async {
         loop {
             runtime::tasks::sleep(CANCELLATION_CHECK_INTERVAL).await;
             is_cancelled.store(is_obsolete(), Ordering::Relaxed);
+            if shard.disks.is_offline(log) {
+                let (Ok(()) | Err(_)) = abandon.try_send(());
+            }
         }
     };
-    let running = futures_lite::future::or(thread.run(job, swap), watching);
+    let running = futures_lite::future::or(thread.run(job, abandoned, swap), watching);
     let cleaned = shard.applying_settings(set_rate, running).await;
     match &cleaned {
+        // Its disk may hang. The next startup removes the unfinished files.
+        _ if shard.disks.is_offline(log) => {}
         Ok(round) => log.note_cleaned(round).await?,
         Err(_) => log.discard_cleaned().await?,
     }

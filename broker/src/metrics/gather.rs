@@ -305,7 +305,7 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
         dead_letters: shard.shares.dead_letters.counts.borrow().clone(),
         stalled: shard.stalls.counts(),
-        cleaner: meters.cleaner,
+        cleaner: meters.cleaner.clone(),
         since_cleaner_run: (meters.cleaner.last_run)
             .map_or(Duration::ZERO, |time| runtime::clock::monotonic() - time),
         copy_lag_bytes: shard.tiering.lag_bytes(shard),

@@ -8,9 +8,10 @@ import pytest
 
 import disks
 import error_lines
-from harness import BROKER, Node, VerifiedLoad, error_codes, kcat, wait_until
+from harness import BROKER, KIB, MIB, Node, VerifiedLoad, error_codes, kcat, wait_until
 from tests.operations.health_cluster import start_without_catching_up
-from tests.operations.log_directories import describe_log_dirs, directories_of, move
+from tests.operations.log_directories import describe_log_dirs, directories_of, move, request_move
+from tests.outages.small_disks import Writer
 
 STORAGE_ERROR = 56
 NO_LEADER = -1
@@ -142,3 +143,47 @@ def test_a_frozen_disk_with_the_only_replicas_stays_online(cluster, disk):
             time.sleep(1.5 * timeout_ms / 1000)
         described = describe_log_dirs(node)
         assert len(described["results"]) == 2 and not error_codes(described), "the directory is offline"
+
+
+def test_a_round_of_compaction_in_a_directory_that_goes_offline_frees_the_cleaner(cluster, disk):
+    cluster.expect_errors(*error_lines.HUNG_DISK)
+    cluster.add(node_type=Node)
+    cleaner = {"log.initial.task.delay.ms": 0, "log.cleaner.backoff.ms": 100}
+    slow = {"log.cleaner.io.max.bytes.per.second": 20 * KIB}
+    node = cluster.add(BROKER, node_type=Node, settings={FAILURE_TIMEOUT: 2000} | cleaner | slow)
+    start_with_disk(cluster, disk, node)
+    cluster.admin.create_topic("t", assignment=[[2, 1]], configs={"segment.bytes": 4 * MIB})
+    cluster.admin.create_topic("table", assignment=[[2]], configs={"cleanup.policy": "compact", "segment.ms": 1})
+    move(node, "t", disk.directory)
+    move(node, "table", node.data)
+    writer, table = Writer(cluster, "t", 40 * KIB), Writer(cluster, "table", KIB)
+    assert all(writer.write() for _ in range(110))
+    cluster.admin.alter_topic("t", {"cleanup.policy": "compact"})
+    wait_until(lambda: node.metric("kafka_log_logcleanermanager_max_dirty_percent") > 50, "the slow round begins")
+    with frozen(disk):
+        writer.write()
+        wait_until(lambda: node.log_lines(ADVICE), "the directory goes offline")
+        wait_until(lambda: table.write() and node.log_lines("compacted partition=table"), "another log is compacted")
+
+
+def test_a_move_whose_last_step_hangs_releases_the_appends_of_its_shard(cluster, disk):
+    cluster.expect_errors(*error_lines.HUNG_DISK)
+    controller = cluster.add(node_type=Node)
+    node = cluster.add(BROKER, node_type=Node, settings={"millrace.shards": 1})
+    start_with_disk(cluster, disk, node)
+    writers = moved, other = Writer(cluster, "t", KIB), Writer(cluster, "other", KIB)
+    for writer in writers:
+        cluster.admin.create_topic(writer.topic, assignment=[[2]])
+        move(node, writer.topic, node.data)
+        writer.wait_for_write()
+    with contextlib.ExitStack() as hang:
+        with controller.paused():  # the last step waits until the controller has recorded the directory
+            assert not request_move(node, "t", disk.directory)
+            time.sleep(1)
+            hang.enter_context(frozen(disk))
+        wait_until(lambda: not moved.write(), "the last step begins")
+        other.wait_for_write()
+    wait_until(lambda: directories_of(node, "t") == {0: disk.directory}, "the move completes")
+    for writer in writers:
+        writer.wait_for_write()
+        writer.verify()
