@@ -12,7 +12,7 @@ OWN_SUBJECTS = {
     "Shards and I/O": r"millrace\.(shard|pin|mailbox|io)",
     "Memory": r"millrace\.(memory|tail|\w+\.memory)",
     "Durability and storage": r"millrace\.(durability|journal|disk|scrub|remote|compressed)",
-    "Failover and balancing": r"millrace\.(shutdown|fast|auto|maintenance)",
+    "Failover and balancing": r"millrace\.(shutdown|fast|sick|auto|maintenance)",
     "Security files": r"millrace\.(tls|jaas)",
     "HTTP port and console": r"millrace\.(http|console)",
     "Logging and metrics": r"millrace\.(log|metrics|slow)",

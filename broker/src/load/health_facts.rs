@@ -1,6 +1,7 @@
 //! The part of a broker's status that the health check reads. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::rc::Rc;
 
 use admin::broker_status::{HealthFacts, SlowDirectory};
@@ -9,6 +10,7 @@ use operations::health::default_replication_factors;
 
 use super::{reached_limits, unavailable};
 use crate::shard::Shard;
+use crate::shard::owners::on_owners;
 use crate::watchdog::Cause;
 
 pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
@@ -18,7 +20,7 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
     let failed = shard.disks.all.iter().filter(|disk| disk.dir.has_failed());
     let disks = shard.disks.all.iter();
     let full = disks.filter(|disk| !disk.dir.is_offline() && disk.is_full());
-    HealthFacts {
+    let mut facts = HealthFacts {
         full_directories: Vec::from_iter(full.map(|disk| disk.dir.path.display().to_string())),
         failed_directories: Vec::from_iter(failed.map(|disk| disk.dir.path.display().to_string())),
         slow_directories: slow_directories(shard),
@@ -28,6 +30,23 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
         disk_reserve_bytes: shard.settings.limits.disk_reserve_bytes,
         is_memory_exhausted: pressure() == Pressure::Critical,
         default_replication_factors: default_replication_factors(&shard.settings),
+        ..HealthFacts::default()
+    };
+    add_background_failures(shard, &mut facts).await;
+    facts
+}
+
+/// Adds the failures of the remote tier and of the cleaner, each with the error of one shard.
+async fn add_background_failures(shard: &Rc<Shard>, facts: &mut HealthFacts) {
+    let shards = (0..shard.mailbox.lanes().shards()).map(|index| (index, ()));
+    let failures = |owner: Rc<Shard>, ()| {
+        let cleaner = owner.meters.borrow().cleaner.clone();
+        ready(vec![(owner.tiering.store_failure.current(), cleaner)])
+    };
+    for (tier_error, cleaner) in on_owners(shard, shards, failures).await {
+        facts.tier_error = facts.tier_error.take().or(tier_error);
+        facts.uncleanable_count += cleaner.uncleanable;
+        facts.cleaner_error = facts.cleaner_error.take().or(cleaner.error);
     }
 }
 

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use admin::broker_status::UnavailablePartitions;
 use metadata::image::{PartitionImage, is_internal_topic};
 use protocol::partition_id::PartitionId;
 
 use crate::disks;
+use crate::partition::Partition;
 use crate::replication::lost_records;
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
@@ -16,6 +18,35 @@ use crate::shard::stalls::Activity;
 
 /// The status names this many partitions for each cause, so that its size is bounded.
 const EXAMPLES_MAX: usize = 5;
+/// A follower that does not fetch for this long delays clients as much as a leader election.
+const SILENCE_MIN: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cause {
+    /// What the leader itself waits for, and the remedy.
+    Local(&'static str),
+    /// This member of the ISR lacks records, and does not fetch them.
+    SilentFollower(i32),
+}
+
+impl Cause {
+    fn without_partitions(self) -> UnavailablePartitions {
+        match self {
+            Self::Local(cause) => UnavailablePartitions {
+                cause: cause.to_owned(),
+                ..Default::default()
+            },
+            Self::SilentFollower(id) => UnavailablePartitions {
+                cause: format!(
+                    "their high watermark has waited at least {} s for broker {id}. Check its disk, and its link to the leader",
+                    SILENCE_MIN.as_secs()
+                ),
+                follower: Some(id),
+                ..Default::default()
+            },
+        }
+    }
+}
 
 pub(super) async fn of_broker(shard: &Rc<Shard>) -> Vec<UnavailablePartitions> {
     let shards = (0..shard.mailbox.lanes().shards()).map(|index| (index, ()));
@@ -23,10 +54,7 @@ pub(super) async fn of_broker(shard: &Rc<Shard>) -> Vec<UnavailablePartitions> {
     for (cause, name) in on_owners(shard, shards, |owner, ()| of_shard(owner)).await {
         let entry = by_cause
             .entry(cause)
-            .or_insert_with(|| UnavailablePartitions {
-                cause: cause.to_owned(),
-                ..Default::default()
-            });
+            .or_insert_with(|| cause.without_partitions());
         entry.count += 1;
         if entry.examples.len() < EXAMPLES_MAX {
             entry.examples.push(name);
@@ -35,7 +63,7 @@ pub(super) async fn of_broker(shard: &Rc<Shard>) -> Vec<UnavailablePartitions> {
     by_cause.into_values().collect()
 }
 
-async fn of_shard(shard: Rc<Shard>) -> Vec<(&'static str, String)> {
+async fn of_shard(shard: Rc<Shard>) -> Vec<(Cause, String)> {
     let (image, mut pieces) = (shard.image(), shard.long_work.pieces());
     let mut found = Vec::new();
     for topic in image.topics.iter() {
@@ -52,12 +80,8 @@ async fn of_shard(shard: Rc<Shard>) -> Vec<(&'static str, String)> {
     found
 }
 
-/// What the partition waits for, and the remedy. A full disk and a small ISR are problems of their own.
-pub(crate) fn cause(
-    shard: &Shard,
-    id: PartitionId,
-    assignment: &PartitionImage,
-) -> Option<&'static str> {
+/// What the partition waits for. A full disk and a small ISR are problems of their own.
+pub(crate) fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage) -> Option<Cause> {
     let partition = shard.partitions.get(id);
     let log = partition.as_ref().map(|partition| partition.log());
     let causes = [
@@ -93,5 +117,18 @@ pub(crate) fn cause(
             .into_iter()
             .find_map(|(holds, cause)| holds.then_some(cause))
     };
-    disks::write_fault(shard, assignment).or_else(first)
+    let local = disks::write_fault(shard, assignment).or_else(first);
+    (local.map(Cause::Local))
+        .or_else(|| silent_follower(shard, partition.as_ref()?).map(Cause::SilentFollower))
+}
+
+/// A follower that is merely slow keeps fetching. Its fetches of other partitions do not count, because only one of its
+/// disks may hang.
+fn silent_follower(shard: &Shard, partition: &Partition) -> Option<i32> {
+    let threshold = SILENCE_MIN.max(2 * shard.settings.replication.fetch_wait_max);
+    let high_watermark = partition.high_watermark().get();
+    partition.with_followers(|followers, at| {
+        let (id, silence) = followers.silences(at).max_by_key(|(_, silence)| *silence)?;
+        (silence >= threshold && high_watermark < at.log_end).then_some(id)
+    })?
 }

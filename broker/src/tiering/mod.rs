@@ -2,7 +2,8 @@
 //!
 //! `records` consumes and produces `__remote_log_metadata`. `rounds` periodically runs `upkeep`, which copies
 //! segments and deletes those that `deletion` selects. `read` serves data that is only in the remote store, and `fetches`
-//! limits how long fetches wait for it. `replica` bootstraps a new follower.
+//! limits how long fetches wait for it. `replica` bootstraps a new follower. `store_failure` keeps the last error
+//! for the health check.
 
 mod deletion;
 pub(crate) mod fetches;
@@ -10,6 +11,7 @@ pub(crate) mod read;
 mod records;
 pub(crate) mod replica;
 pub(crate) mod rounds;
+mod store_failure;
 mod upkeep;
 
 use std::cell::RefCell;
@@ -30,6 +32,7 @@ use tier::{Remote, RemoteOptions};
 
 use self::fetches::RemoteFetches;
 pub(crate) use self::records::replica_arrived;
+use self::store_failure::StoreFailure;
 use crate::shard::Shard;
 
 /// The tier's threads have a lower priority than the shards, but must keep up with them.
@@ -56,6 +59,7 @@ pub(crate) struct Tiering {
     /// The first offset without a remote copy, for each partition whose segments are to be copied.
     copied_until: RefCell<HashMap<PartitionId, i64>>,
     pub(crate) fetches: RemoteFetches,
+    pub(crate) store_failure: StoreFailure,
 }
 
 impl Tiering {
@@ -69,6 +73,7 @@ impl Tiering {
             attempts: RefCell::default(),
             copied_until: RefCell::default(),
             fetches: RemoteFetches::new(settings),
+            store_failure: StoreFailure::default(),
         }
     }
 

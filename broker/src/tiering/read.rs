@@ -6,12 +6,14 @@
 
 use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use bytes::Bytes;
 use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions};
+use runtime::clock;
 use storage::log::indexes::aborted::AbortedTransaction;
 use storage::log::{Log, TimestampOffset};
 use tier::catalog::Link;
@@ -23,11 +25,17 @@ use crate::shard::Shard;
 /// Whole batches and, for `read_committed` consumers, the aborted transactions among them.
 pub(crate) type RemoteBatches = (Bytes, Vec<AbortedTransaction>);
 
-fn report_read_error(log: &Log, error: &anyhow::Error) -> ErrorCode {
+fn report_read_error(
+    shard: &Shard,
+    log: &Log,
+    began: Duration,
+    error: &anyhow::Error,
+) -> ErrorCode {
     if log.is_deleted() {
         // The replica has left this shard during the read, and its catalog with it.
         return ErrorCode::NotLeaderOrFollower;
     }
+    (shard.tiering.store_failure).record(error, began, Duration::ZERO);
     ProcessMetric::RemoteFetchErrors.add(1);
     tracing::error!(partition = %log.id(), "the remote tier cannot be read: {error:#}");
     ErrorCode::KafkaStorageError
@@ -54,6 +62,7 @@ pub(super) async fn remote_batches(
     bytes_max: usize,
     isolation: Isolation,
 ) -> Result<RemoteBatches, ErrorCode> {
+    let began = clock::monotonic();
     let read = async {
         let mut link = link_at(shard, log, offset).await?;
         let next = shard
@@ -98,7 +107,7 @@ pub(super) async fn remote_batches(
     };
     Box::pin(read)
         .await
-        .map_err(|error| report_read_error(log, &error))
+        .map_err(|error| report_read_error(shard, log, began, &error))
 }
 
 /// A batch without records, for offsets that compaction had removed before the topic was tiered.
@@ -168,6 +177,7 @@ pub(crate) async fn offset_for_timestamp(
                 return found;
             }
         }
+        let began = clock::monotonic();
         let searched = async {
             let link = link_at(shard, log, next).await?;
             next = link.offsets.end;
@@ -184,7 +194,7 @@ pub(crate) async fn offset_for_timestamp(
         };
         if let Some(found) = Box::pin(searched)
             .await
-            .map_err(|error| report_read_error(log, &error))?
+            .map_err(|error| report_read_error(shard, log, began, &error))?
         {
             return Ok(Some(found));
         }
@@ -194,9 +204,10 @@ pub(crate) async fn offset_for_timestamp(
 
 /// Returns the first offset that is not in the remote store.
 pub(crate) async fn first_uncopied(shard: &Rc<Shard>, log: &Log) -> Result<i64, ErrorCode> {
+    let began = clock::monotonic();
     Box::pin(records::catch_up_on(shard, log.id().partition_id()))
         .await
-        .map_err(|error| report_read_error(log, &error))?;
+        .map_err(|error| report_read_error(shard, log, began, &error))?;
     if log.is_deleted() {
         return Err(ErrorCode::NotLeaderOrFollower);
     }

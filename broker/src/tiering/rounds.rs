@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::rc::Rc;
+use std::time::Duration;
 
 use anyhow::Result;
 use config::Settings;
@@ -55,6 +56,21 @@ async fn run_rounds(shard: &Rc<Shard>) {
             report_failure("tiered storage", &error);
         }
         tasks::sleep(shard.settings.tiering.interval).await;
+    }
+}
+
+/// Reports the failure of a partition's step that began at `began`.
+pub(super) fn report_step_failure(
+    shard: &Shard,
+    id: PartitionId,
+    began: Duration,
+    error: &anyhow::Error,
+) {
+    let interval = shard.settings.tiering.interval;
+    shard.tiering.store_failure.record(error, began, interval);
+    match shard.partitions.get(id) {
+        Some(partition) => report_failure(partition.log().id(), error),
+        None => report_failure(id.topic_id, error),
     }
 }
 
@@ -187,13 +203,11 @@ async fn run_steps(
 ) {
     while !shard.stop.is_requested() {
         let _permit = permits.acquire(1).await;
+        let began = clock::monotonic();
         match Box::pin(upkeep::step(&shard, id, now_ms)).await {
             Ok(true) => continue,
             Ok(false) => {}
-            Err(error) => match shard.partitions.get(id) {
-                Some(partition) => report_failure(partition.log().id(), &error),
-                None => report_failure(id.topic_id, &error),
-            },
+            Err(error) => report_step_failure(&shard, id, began, &error),
         }
         break;
     }

@@ -18,13 +18,14 @@ use tier::segment::{Segment, State};
 
 use super::deletion::{self, LogState, StepOutcome, VerifiedCopies};
 use super::records;
-use super::rounds::report_failure;
+use super::rounds::{report_failure, report_step_failure};
 use crate::partition::Partition;
 use crate::partition::config::{local_retention, retention};
 use crate::shard::Shard;
 
 /// Runs one step for a partition. Returns whether there may be more work.
 pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Result<bool> {
+    let began = clock::monotonic();
     let image = shard.image();
     let tiering = &shard.tiering;
     let Some(topic) = image.topic_by_id(id.topic_id) else {
@@ -76,7 +77,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     };
     let outcome = StepOutcome::new(copy, remote_deletion, local_deletion);
     for error in &outcome.errors {
-        report_failure(log.id(), error);
+        report_step_failure(shard, id, began, error);
     }
     Ok(outcome.has_more_work)
 }

@@ -25,4 +25,4 @@ mod spill;
 mod throttle;
 
 pub use self::copy::UnreadableSegment;
-pub use self::remote::{Remote, RemoteOptions, is_missing};
+pub use self::remote::{Remote, RemoteOptions, is_missing, is_store_error};

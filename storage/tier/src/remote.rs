@@ -68,6 +68,11 @@ impl fmt::Debug for Remote {
     }
 }
 
+/// Whether a request to the store has failed, rather than the local disk or the validation of an object.
+pub fn is_store_error(error: &anyhow::Error) -> bool {
+    error.is::<object_store::Error>()
+}
+
 /// Whether the error means that an object does not exist in the store.
 pub fn is_missing(error: &anyhow::Error) -> bool {
     matches!(
@@ -136,10 +141,7 @@ impl Remote {
         let called = Box::pin(call(Arc::clone(&self.bucket), Arc::clone(segment)));
         let done = self.threads.spawn(async move {
             let done = called.await;
-            if done
-                .as_ref()
-                .is_err_and(|error| !error.is::<object_store::Error>())
-            {
+            if done.as_ref().is_err_and(|error| !is_store_error(error)) {
                 bucket.cache.forget(id).await;
             }
             done

@@ -17,6 +17,12 @@ pub struct HealthFacts {
     /// The partitions, by topic, whose replica on this broker is corrupt and waits to be copied. Such a replica accepts
     /// writes while its disk does, although `Metadata` lists it as offline.
     pub corrupt_replicas: BTreeMap<String, BTreeSet<i32>>,
+    /// The last error of the remote tier's store, while requests to it keep failing.
+    pub tier_error: Option<String>,
+    /// The number of logs that are not compacted because a round has failed.
+    pub uncleanable_count: usize,
+    /// The name of one of them, and its error.
+    pub cleaner_error: Option<String>,
     /// `millrace.disk.reserve.bytes`.
     pub disk_reserve_bytes: u64,
     /// Whether new partitions, groups and transactional ids are refused.
@@ -45,6 +51,8 @@ pub struct SlowDirectory {
 pub struct UnavailablePartitions {
     /// What they wait for, and the remedy.
     pub cause: String,
+    /// The follower for which their high watermark waits, if that is the cause.
+    pub follower: Option<i32>,
     pub count: usize,
     /// The names of a few of them.
     pub examples: Vec<String>,

@@ -111,7 +111,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Self::probe`].
-    pub(crate) fn call_each<R: Request + 'static>(
+    pub fn call_each<R: Request + 'static>(
         &mut self,
         mut brokers: BTreeMap<i32, (String, u16)>,
         request: &R,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use admin::broker_status::UnavailablePartitions;
 use admin::cluster::TopicPartition;
 use metadata::image::{NO_LEADER, PartitionImage, TopicImage};
 use serde::Serialize;
@@ -29,6 +30,8 @@ pub struct Evidence {
     pub in_maintenance: Option<Vec<i32>>,
     /// The brokers at whose advertised address another node responds.
     pub misaddressed: BTreeSet<i32>,
+    /// A broker that could not reach the active controller, although another one could.
+    pub cut_off: Option<i32>,
     /// Whether the cluster was reached at an address that is not a loopback address.
     pub is_bootstrap_remote: bool,
 }
@@ -174,6 +177,23 @@ impl Evidence {
     pub(super) fn state_of(&self, id: i32) -> BrokerState {
         let broker = self.brokers.get(&id);
         broker.map_or(BrokerState::Missing, |broker| broker.state)
+    }
+
+    /// The partitions that their leaders cannot serve, each with the leader. Those that wait for a follower which is down
+    /// or saturated are left out, because that follower has a problem of its own.
+    pub(super) fn unavailable_partitions(
+        &self,
+    ) -> impl Iterator<Item = (i32, &UnavailablePartitions)> {
+        let is_explained = |follower: i32| {
+            let details = self.details.get(&follower);
+            !self.state_of(follower).is_up() || details.is_some_and(BrokerDetails::is_saturated)
+        };
+        let all = self.details.iter().flat_map(|(leader, details)| {
+            let statuses = details.status.iter();
+            let reported = statuses.flat_map(|status| &status.health.unavailable_partitions);
+            reported.map(|found| (*leader, found))
+        });
+        all.filter(move |(_, found)| !found.follower.is_some_and(is_explained))
     }
 
     /// The ids of all brokers, including missing ones, and of all controllers.

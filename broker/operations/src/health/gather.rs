@@ -27,14 +27,15 @@ use protocol::messages::{
 use runtime::clock;
 
 use super::details;
+use super::eligible_leaders::{self, EligibleLeaders};
 use super::evidence::{Broker, BrokerState, Evidence, Throttle, Topic};
 use super::quorum::{Quorum, QuorumCheck};
 use super::report::Report;
 
 const BROKER_ENDPOINTS: i8 = 1;
-const TOPICS_PER_REQUEST: usize = 500;
+pub(super) const TOPICS_PER_REQUEST: usize = 500;
 /// For the requests that only read a broker's metadata, which can be large.
-const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
 const BROKER_THROTTLES: [&str; 2] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
@@ -88,12 +89,15 @@ fn gather_for(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
 
 fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     let mut evidence = Evidence::default();
-    let source = probe_brokers(cluster, &mut evidence)?;
+    let mut source = probe_brokers(cluster, &mut evidence)?;
     if purpose == Purpose::Report {
         evidence.details = details::describe(cluster, &serving_brokers(&evidence));
         evidence.in_maintenance = cluster.brokers_in_maintenance(source).unwrap_or_default();
     }
     evidence.quorum = check_quorum(cluster, source, &serving_brokers(&evidence))?;
+    if evidence.quorum.is_none() {
+        source = check_quorum_through_others(cluster, source, &mut evidence)?;
+    }
     let mut reassignments = None;
     if evidence.quorum.is_some() {
         reassignments = list_reassignments(cluster, source)?;
@@ -104,6 +108,7 @@ fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     describe_topics(
         cluster,
         source,
+        purpose,
         &reassignments.unwrap_or_default(),
         &mut evidence,
     )?;
@@ -258,6 +263,33 @@ pub fn check_quorum(
     Ok(check.finish())
 }
 
+/// Repeats the check through another broker, because `first` may be the only one that reaches no leader. All are asked at
+/// once, so that a cluster without a quorum costs one more timeout. Returns the broker to ask from now on.
+fn check_quorum_through_others(
+    cluster: &mut Cluster,
+    first: i32,
+    evidence: &mut Evidence,
+) -> Result<i32> {
+    let serving = serving_brokers(evidence);
+    let mut others = BTreeMap::new();
+    for id in serving.iter().copied().filter(|id| *id != first) {
+        others.insert(id, cluster.address_of(id)?);
+    }
+    let responses = cluster.call_each(others, &QuorumCheck::request())?;
+    let epochs = responses.into_iter().filter_map(|(id, response)| {
+        Some((QuorumCheck::description(response.ok()?)?.leader_epoch, id))
+    });
+    let Some((_, other)) = epochs.max() else {
+        return Ok(first);
+    };
+    evidence.quorum = check_quorum(cluster, other, &serving)?;
+    if evidence.quorum.is_none() {
+        return Ok(first);
+    }
+    evidence.cut_off = Some(first);
+    Ok(other)
+}
+
 /// Asks the quorum's leader through `broker`. Returns `None` if there is no leader.
 pub(crate) fn describe_quorum(cluster: &mut Cluster, broker: i32) -> Result<Option<PartitionData>> {
     let request = QuorumCheck::request();
@@ -296,6 +328,7 @@ fn list_reassignments(cluster: &mut Cluster, source: i32) -> Result<Option<Reass
 fn describe_topics(
     cluster: &mut Cluster,
     source: i32,
+    purpose: Purpose,
     reassignments: &Reassignments,
     evidence: &mut Evidence,
 ) -> Result<()> {
@@ -315,15 +348,23 @@ fn describe_topics(
             broker.state = BrokerState::Fenced;
         }
     }
+    let eligible = match purpose {
+        Purpose::SafetyCheck => eligible_leaders::describe(cluster, source, &metadata.topics)?,
+        Purpose::Report => EligibleLeaders::default(),
+    };
     let topics = metadata.topics.into_iter();
-    evidence.topics = topics.map(|topic| to_topic(topic, reassignments)).collect();
+    evidence.topics = Vec::from_iter(topics.map(|topic| to_topic(topic, reassignments, &eligible)));
     evidence
         .topics
         .sort_by(|one, other| one.image.name.cmp(&other.image.name));
     Ok(())
 }
 
-fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> Topic {
+fn to_topic(
+    mut topic: MetadataResponseTopic,
+    reassignments: &Reassignments,
+    eligible: &EligibleLeaders,
+) -> Topic {
     let name = topic.name.unwrap_or_default();
     let moving = reassignments.get(&name);
     topic
@@ -340,6 +381,7 @@ fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> 
         let reassignment = reassignment.filter(|listed| listed.replicas == partition.replica_nodes);
         let reassignment = reassignment.cloned().unwrap_or_default();
         PartitionImage {
+            elr: eligible.of(topic.topic_id, &partition),
             leader: partition.leader_id,
             replicas: partition.replica_nodes,
             isr: partition.isr_nodes,

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod details;
+mod eligible_leaders;
 mod evidence;
 mod gather;
 mod internal_topics;

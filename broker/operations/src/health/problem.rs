@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use admin::broker_status::UnavailablePartitions;
 use admin::text::some_of;
 use serde::Serialize;
 
@@ -31,6 +32,7 @@ pub enum ProblemKind {
     MemoryExhausted,
     WrongAddress,
     BrokerDown,
+    BrokerCutOff,
     SickBroker,
     DiskFailed,
     CorruptReplicas,
@@ -38,6 +40,8 @@ pub enum ProblemKind {
     StaleMetadata,
     UnderReplicated,
     DiskFilling,
+    TierFailed,
+    UncleanableLogs,
     LocalAddress,
     InternalTopicReplicas,
     LimitReached,
@@ -79,6 +83,7 @@ impl ProblemKind {
             Self::MemoryExhausted => "memory_exhausted",
             Self::WrongAddress => "wrong_address",
             Self::BrokerDown => "broker_down",
+            Self::BrokerCutOff => "broker_cut_off",
             Self::SickBroker => "sick_broker",
             Self::DiskFailed => "disk_failed",
             Self::CorruptReplicas => "corrupt_replicas",
@@ -86,6 +91,8 @@ impl ProblemKind {
             Self::StaleMetadata => "stale_metadata",
             Self::UnderReplicated => "under_replicated",
             Self::DiskFilling => "disk_filling",
+            Self::TierFailed => "tier_failed",
+            Self::UncleanableLogs => "uncleanable_logs",
             Self::LocalAddress => "local_address",
             Self::InternalTopicReplicas => "internal_topic_replicas",
             Self::LimitReached => "limit_reached",
@@ -106,6 +113,7 @@ impl ProblemKind {
             | Self::MemoryExhausted
             | Self::WrongAddress => Severity::Critical,
             Self::BrokerDown
+            | Self::BrokerCutOff
             | Self::SickBroker
             | Self::DiskFailed
             | Self::CorruptReplicas
@@ -113,6 +121,8 @@ impl ProblemKind {
             | Self::StaleMetadata
             | Self::UnderReplicated
             | Self::DiskFilling
+            | Self::TierFailed
+            | Self::UncleanableLogs
             | Self::LocalAddress
             | Self::InternalTopicReplicas => Severity::Warning,
             // A busy broker serves its clients, and must not hold up a rolling restart. Raising a limit needs one.
@@ -141,6 +151,8 @@ pub(super) fn problems(report: &Report, evidence: &Evidence) -> Vec<Problem> {
     }
     problems.extend(partition_problems(&report.topics));
     problems.extend(report.brokers.iter().filter_map(broker_problem));
+    problems.extend(cut_off_problem(evidence));
+    problems.extend(evidence.unavailable_partitions().map(unavailable_problem));
     let controllers = &report.controllers;
     problems.extend((controllers.iter()).filter_map(|voter| voter_problem(voter, controllers)));
     problems.extend((evidence.details.iter()).flat_map(|(id, details)| details.problems(*id)));
@@ -182,7 +194,7 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
             Condition::UnderMinIsr,
             ProblemKind::UnderMinIsr,
             "under min.insync.replicas, so that writes with acks=all fail",
-            ". Start the brokers of the other replicas, or free space on their disks",
+            ". Start the brokers of the other replicas. If they are running, check that they have free disk space and can reach the leader",
         ),
         (
             Condition::UnderReplicated,
@@ -205,6 +217,22 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
             (!affected.is_empty())
                 .then(|| kind.with(format!("{text}: {}{remedy}", partitions_of(&affected))))
         })
+}
+
+fn unavailable_problem((leader, found): (i32, &UnavailablePartitions)) -> Problem {
+    ProblemKind::OfflinePartitions.with(format!(
+        "broker {leader} cannot serve {} of the partitions that it leads, including {}: {}",
+        found.count,
+        found.examples.join(", "),
+        found.cause
+    ))
+}
+
+fn cut_off_problem(evidence: &Evidence) -> Option<Problem> {
+    let id = (evidence.cut_off).filter(|id| evidence.state_of(*id).is_up())?;
+    Some(ProblemKind::BrokerCutOff.with(format!(
+        "broker {id} is cut off from the active controller, which other brokers reach. Check its link to the controllers"
+    )))
 }
 
 fn broker_problem(report: &BrokerReport) -> Option<Problem> {

@@ -103,13 +103,9 @@ impl Report {
                 topics.push(report);
             }
         }
-        let statuses = evidence
-            .details
-            .values()
-            .filter_map(|details| details.status.as_ref());
-        let unavailable = statuses.flat_map(|status| &status.health.unavailable_partitions);
-        counts.offline =
-            unavailable.fold(counts.offline, |sum, found| sum.saturating_add(found.count));
+        for (_, found) in evidence.unavailable_partitions() {
+            counts.offline = counts.offline.saturating_add(found.count);
+        }
         topics.sort_by_key(|topic| {
             (
                 topic.condition,

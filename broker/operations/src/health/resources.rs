@@ -1,4 +1,4 @@
-//! The problems of a broker's disks and memory. Pure.
+//! The problems of a broker's disks, memory and background work. Pure.
 
 use std::collections::BTreeMap;
 
@@ -78,18 +78,22 @@ impl BrokerDetails {
         self.disks.iter().any(|disk| disk.is_full(facts))
     }
 
+    /// Whether a disk of the broker is at its limit under load, rather than at fault.
+    pub(super) fn is_saturated(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| {
+            let facts = &status.health;
+            status.limits.iter().any(is_disk_limit)
+                && facts.failed_directories.is_empty()
+                && !facts.slow_directories.iter().any(|slow| slow.is_sick)
+        })
+    }
+
     pub(super) fn problems(&self, broker: i32) -> Vec<Problem> {
         let unknown = BrokerStatus::default();
         let status = self.status.as_ref().unwrap_or(&unknown);
         let disks = self.disks.iter();
         let mut problems =
             Vec::from_iter(disks.filter_map(|disk| disk.problem(broker, &status.health)));
-        for found in &status.health.unavailable_partitions {
-            let (count, examples, cause) = (found.count, found.examples.join(", "), &found.cause);
-            problems.push(ProblemKind::OfflinePartitions.with(format!(
-                "broker {broker} cannot serve {count} of the partitions that it leads, including {examples}: {cause}"
-            )));
-        }
         problems.extend(slowness_problems(broker, &status.health.slow_directories));
         for directory in &status.health.failed_directories {
             problems.push(ProblemKind::DiskFailed.with(format!(
@@ -106,6 +110,7 @@ impl BrokerDetails {
                 partitions_of(&corrupt)
             )));
         }
+        problems.extend(background_problems(broker, &status.health));
         if status.health.is_memory_exhausted {
             problems.push(ProblemKind::MemoryExhausted.with(format!(
                 "broker {broker} refuses new partitions, groups and transactional ids for lack of memory. Delete unused topics or groups, or give it more memory"
@@ -153,11 +158,30 @@ fn slowness_problems(broker: i32, directories: &[SlowDirectory]) -> Vec<Problem>
     by_cause.into_iter().map(problem).collect()
 }
 
+fn background_problems(broker: i32, facts: &HealthFacts) -> impl Iterator<Item = Problem> {
+    let tier = facts.tier_error.as_ref().map(|error| {
+        ProblemKind::TierFailed.with(format!(
+            "broker {broker} cannot use the remote tier, so tiered records cannot be read or its disks fill up. Check the object store. The last error was: {error}"
+        ))
+    });
+    let cleaner = facts.cleaner_error.as_ref().map(|error| {
+        ProblemKind::UncleanableLogs.with(format!(
+            "broker {broker} cannot compact {} of its logs, which keep growing. Free disk space, or remove another cause and restart the broker. One of them is {error}",
+            facts.uncleanable_count
+        ))
+    });
+    tier.into_iter().chain(cleaner)
+}
+
+fn is_disk_limit(limit: &Limit) -> bool {
+    matches!(limit.kind, LimitKind::DiskBandwidth | LimitKind::DiskIops)
+}
+
 /// The other limits are matters of throughput, which `millrace top` shows.
 fn limit_problem(broker: i32, limit: &Limit) -> Option<Problem> {
     let kind = if limit.kind == LimitKind::Memory {
         ProblemKind::MemoryPressure
-    } else if matches!(limit.kind, LimitKind::DiskBandwidth | LimitKind::DiskIops) {
+    } else if is_disk_limit(limit) {
         ProblemKind::DiskSaturated
     } else {
         return None;

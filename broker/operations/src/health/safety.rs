@@ -1,6 +1,6 @@
 //! Whether a node may be stopped, or a voter, a broker or replicas removed, without a loss of availability. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use admin::cluster::TopicPartition;
@@ -165,9 +165,35 @@ fn has_left_every_isr(evidence: &Evidence, broker: i32) -> bool {
 }
 
 fn broker_obstacles(evidence: &Evidence, node: i32) -> Vec<Obstacle> {
+    let stays = |id: &i32| {
+        *id != node
+            && evidence.state_of(*id) == BrokerState::Serving
+            && !has_left_every_isr(evidence, *id)
+    };
+    let staying = evidence.brokers.keys().copied().filter(stays).collect();
     partition_obstacles(evidence, |topic, index, partition| {
+        if partition.leader == node && recovers_without_leader(topic, index, partition, &staying) {
+            return None;
+        }
         loss_without_broker(topic, index, partition, evidence, node)
     })
+}
+
+/// Whether the partition accepts no writes now, and can reach its minimum under an eligible leader replica, which has all
+/// committed records. That happens when the followers cannot reach the leader. `staying` has the other brokers that keep serving.
+fn recovers_without_leader(
+    topic: &Topic,
+    index: i32,
+    partition: &PartitionImage,
+    staying: &BTreeSet<i32>,
+) -> bool {
+    let needed = effective_min_isr(partition, topic.min_isr.unwrap_or(1));
+    let is_usable =
+        |id: &&i32| staying.contains(id) && !topic.offline_replicas_of(index).contains(id);
+    partition.isr == [partition.leader]
+        && partition.isr.len() < needed
+        && partition.elr.iter().any(|id| is_usable(&id))
+        && partition.replicas.iter().filter(is_usable).count() >= needed
 }
 
 fn partition_obstacles(

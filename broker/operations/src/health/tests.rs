@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use admin::broker_status::{BrokerStatus, Limit, LimitKind, SlowDirectory, StatusResponse, parse};
+use admin::broker_status::{
+    BrokerStatus, Limit, LimitKind, SlowDirectory, StatusResponse, UnavailablePartitions, parse,
+};
 use metadata::image::{NO_LEADER, PartitionImage, TopicImage};
 use protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use protocol::types::Uuid;
@@ -498,5 +500,90 @@ fn a_slow_broker_is_a_warning_only_if_its_peers_are_well() {
     assert!(!report.is_healthy && obstacles(&sick, 1).is_empty());
     for part in ["broker 1", "it pauses", "/a (writes take 300 ms), /b"] {
         assert!(report.problems[0].message.contains(part), "{part}");
+    }
+}
+
+#[test]
+fn a_follower_that_blocks_commits_is_critical_unless_it_is_down_or_saturated() {
+    let mut of_leader = BrokerStatus::default();
+    of_leader.health.unavailable_partitions = vec![UnavailablePartitions {
+        follower: Some(3),
+        count: 1,
+        ..UnavailablePartitions::default()
+    }];
+    let blocked = with_details(Vec::new(), Some(of_leader));
+    assert_eq!(problem_kinds(&blocked), [ProblemKind::OfflinePartitions]);
+    assert_eq!(Report::new(&blocked).counts.offline, 1);
+
+    let mut down = blocked.clone();
+    down.brokers.get_mut(&3).unwrap().state = BrokerState::Unreachable;
+    let expected = [ProblemKind::BrokerDown, ProblemKind::UnderReplicated];
+    assert_eq!(problem_kinds(&down), expected);
+    assert_eq!(Report::new(&down).counts.offline, 0);
+
+    let mut of_follower = BrokerStatus::default();
+    of_follower.limits.push(Limit {
+        kind: LimitKind::DiskBandwidth,
+        ..Limit::default()
+    });
+    let mut busy = blocked;
+    busy.details.entry(3).or_default().status = Some(of_follower.clone());
+    assert_eq!(problem_kinds(&busy), [ProblemKind::DiskSaturated]);
+    of_follower.health.slow_directories.push(SlowDirectory {
+        is_sick: true,
+        ..SlowDirectory::default()
+    });
+    busy.details.entry(3).or_default().status = Some(of_follower);
+    assert_eq!(problem_kinds(&busy)[0], ProblemKind::OfflinePartitions);
+}
+
+#[test]
+fn failures_of_the_tier_and_of_the_cleaner_are_warnings_with_their_errors() {
+    let mut status = BrokerStatus::default();
+    status.health.tier_error = Some(String::from("access denied"));
+    status.health.cleaner_error = Some(String::from("t-0: no space"));
+    let evidence = with_details(Vec::new(), Some(status));
+    let expected = [ProblemKind::TierFailed, ProblemKind::UncleanableLogs];
+    assert_eq!(problem_kinds(&evidence), expected);
+    let report = Report::new(&evidence);
+    assert!(!report.is_healthy && obstacles(&evidence, 1).is_empty());
+    assert!(report.problems[0].message.ends_with("access denied"));
+    assert!(report.problems[1].message.ends_with("t-0: no space"));
+}
+
+#[test]
+fn a_broker_that_is_cut_off_is_named_until_it_is_fenced() {
+    let mut evidence = cluster(Vec::new());
+    evidence.cut_off = Some(3);
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::BrokerCutOff]);
+    evidence.brokers.get_mut(&3).unwrap().state = BrokerState::Fenced;
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::BrokerDown]);
+}
+
+#[test]
+fn a_leader_that_is_alone_may_stop_if_an_eligible_replica_can_restore_the_minimum() {
+    let with = |min_isr, elr: &[i32], other_isr: &[i32]| {
+        let alone = PartitionImage {
+            elr: elr.to_vec(),
+            ..partition(&[1, 2, 3], &[1])
+        };
+        let other = topic("other", 1, vec![partition(&[2, 3], other_isr)]);
+        cluster(vec![topic("t", min_isr, vec![alone]), other])
+    };
+    let is_safe = |evidence: &Evidence| obstacles_to(evidence, &Removal::Broker(1)).is_empty();
+    let outage = with(2, &[2], &[2, 3]);
+    assert!(obstacles(&outage, 1).is_empty());
+    assert!(!obstacles(&outage, 2).is_empty());
+    assert!(!is_safe(&with(2, &[], &[2, 3])), "none is eligible");
+    assert!(!is_safe(&with(3, &[2], &[2, 3])), "too few would remain");
+    assert!(!is_safe(&with(1, &[2], &[2, 3])), "it accepts writes");
+    assert!(!is_safe(&with(2, &[2], &[3])), "2 may be shutting down");
+    for id in [2, 3] {
+        let mut down = outage.clone();
+        down.brokers.get_mut(&id).unwrap().state = BrokerState::Unreachable;
+        assert!(!is_safe(&down));
+        let mut full = outage.clone();
+        full.topics[0].offline_replicas = vec![vec![id]];
+        assert!(!is_safe(&full));
     }
 }

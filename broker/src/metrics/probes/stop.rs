@@ -27,13 +27,19 @@ pub(in crate::metrics) const CHECK_TIME_MAX: Duration = PROBE_TIMEOUT
     .saturating_add(QuorumCheck::RESPONSE_TIMEOUT.saturating_mul(2));
 
 #[derive(Debug, thiserror::Error)]
-#[error("not authorized: this node's principal needs the Describe operation on the cluster")]
-struct NotAuthorized;
+enum CheckError {
+    #[error("not authorized: this node's principal needs the Describe operation on the cluster")]
+    NotAuthorized,
+    #[error(
+        "this node is cut off from the active controller, which other brokers reach, so its metadata may be stale: use `millrace cluster status --can-stop`"
+    )]
+    CutOff,
+}
 
 /// What a check has found.
 pub(in crate::metrics) struct Findings {
     responding: BTreeSet<i32>,
-    quorum: Result<Option<Quorum>, NotAuthorized>,
+    quorum: Result<Option<Quorum>, CheckError>,
     image: Arc<ClusterImage>,
     settings: Arc<Settings>,
 }
@@ -43,10 +49,10 @@ impl Findings {
     pub(in crate::metrics) fn obstacles(self) -> Vec<Obstacle> {
         let quorum = match self.quorum {
             Ok(quorum) => quorum,
-            Err(denied) => {
+            Err(error) => {
                 return vec![Obstacle {
-                    message: denied.to_string(),
-                    is_unavoidable: true,
+                    message: error.to_string(),
+                    is_unavoidable: matches!(error, CheckError::NotAuthorized),
                 }];
             }
         };
@@ -95,10 +101,13 @@ async fn probe_brokers(shard: &Rc<Shard>) -> BTreeSet<i32> {
 }
 
 async fn check_quorum(
-    shard: &Shard,
+    shard: &Rc<Shard>,
     awaited: &BTreeSet<i32>,
-) -> Result<Option<Quorum>, NotAuthorized> {
+) -> Result<Option<Quorum>, CheckError> {
     let Some(described) = describe_quorum(shard).await? else {
+        if does_peer_reach_leader(shard, awaited).await {
+            return Err(CheckError::CutOff);
+        }
         return Ok(None);
     };
     let deadline = clock::monotonic() + QuorumCheck::TIMEOUT;
@@ -113,14 +122,34 @@ async fn check_quorum(
     Ok(check.finish())
 }
 
-async fn describe_quorum(shard: &Shard) -> Result<Option<PartitionData>, NotAuthorized> {
+/// Whether any other of `brokers` gets a response from the quorum's leader.
+async fn does_peer_reach_leader(shard: &Rc<Shard>, brokers: &BTreeSet<i32>) -> bool {
+    if !shard.settings.cluster.has_broker {
+        return false;
+    }
+    let others = brokers - &BTreeSet::from([shard.settings.node_id]);
+    let deadline = clock::monotonic() + QuorumCheck::RESPONSE_TIMEOUT;
+    let shard = Rc::clone(shard);
+    let describe = move |id: i32| {
+        let shard = Rc::clone(&shard);
+        let describing = async move {
+            let mut connection = peers::connect(&shard, id, "probe").await.ok()?;
+            QuorumCheck::description(connection.call(&QuorumCheck::request()).await.ok()?)
+        };
+        tasks::until(deadline, Box::pin(describing))
+    };
+    let outcomes = tasks::for_each(others, CONCURRENT_PROBES_MAX, describe).await;
+    (outcomes.iter()).any(|outcome| matches!(outcome, Ok(Some(_))))
+}
+
+async fn describe_quorum(shard: &Shard) -> Result<Option<PartitionData>, CheckError> {
     let version = ApiKey::DescribeQuorum.versions().max;
     let sending = Box::pin(shard.send_to_controller(QuorumCheck::request(), version));
     let Ok(Some(response)) = tasks::timeout(QuorumCheck::RESPONSE_TIMEOUT, sending).await else {
         return Ok(None);
     };
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
-        return Err(NotAuthorized);
+        return Err(CheckError::NotAuthorized);
     }
     Ok(QuorumCheck::description(response))
 }
