@@ -17,8 +17,7 @@ use crate::watchdog::{BrokerCondition, DirectoryCondition};
 
 /// For how long all partitions must accept writes at their usual latency.
 const STEADY_FOR: Duration = Duration::from_secs(4);
-/// How long that may take to be complete, beyond the timeouts that detect an outage. The first quiet period of an
-/// unreachable leader may be shorter than [`STEADY_FOR`], so this allows for a relapse.
+/// How long that may take to be complete, beyond the timeouts that detect an outage.
 const MASKING_MARGIN: Duration = Duration::from_secs(20);
 /// Longer than the watchdog takes to find a slow disk, or to ask the peers whether its broker is fenced.
 const FALSE_ALARM_TIME: Duration = Duration::from_secs(8);

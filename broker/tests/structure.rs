@@ -25,6 +25,7 @@ const SHARD_SHELL: [(&str, &[&str]); 3] = [
             "share",
             "tiering",
             "txn",
+            "watchdog",
         ],
     ),
     (

@@ -18,6 +18,7 @@ use crate::disks::healing::INTACT_LOG_EPOCH;
 use crate::partition::Access;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
+use crate::watchdog::reachability;
 
 /// The largest epoch not above the requested one, and its end offset; `None` if there is none.
 type EpochEnd = Option<(i32, i64)>;
@@ -57,6 +58,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     if access == Access::Probe && is_node {
         let delay = crate::disks::write_delay(shard);
         response.write_delay_ms = i32::try_from(delay.as_millis()).unwrap_or(i32::MAX);
+        response.is_unreachable =
+            request.tests_listener && !reachability::can_reach(shard, request.replica_id).await;
     }
     let lookup = move |owner, id, requested| lookup(owner, id, requested, access);
     let found = query_owners(shard, queries, lookup).await;

@@ -128,6 +128,7 @@ impl OffsetLookup<'_> {
                     leader_epoch: epoch,
                 }],
             }],
+            tests_listener: false,
         };
         let response = self.connection.call(&request).await?;
         let topic = response.topics.first();

@@ -291,6 +291,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn_finisher(report_progress(Rc::clone(&shard))).detach();
     if shard.index == ACCEPTOR && shard.settings.cluster.has_broker {
         runtime::tasks::spawn(watchdog::peers::run(Rc::clone(&shard))).detach();
+        runtime::tasks::spawn(watchdog::reachability::run(Rc::clone(&shard))).detach();
     }
     // The main thread drops the receiver only when it aborts startup.
     drop(reports.send(StartReport::Serving));

@@ -8,12 +8,14 @@
 //! | a shard or the local controller is blocked (`progress`) | the heartbeats ask for the broker to be fenced |
 //! | the broker is fenced, and its metadata does not show that (`peers`) | it closes and refuses client connections (`thread`) |
 //! | a log directory is slow, or the node keeps pausing (`delays`) | `disks::healing` puts its replicas on standby until their `quiet_period` ends |
+//! | other brokers still cannot reach a leader that has handed over (`reachability`) | its quiet period goes on |
 
 mod condition;
 mod delays;
 pub(crate) mod peers;
 mod progress;
 mod quiet_period;
+pub(crate) mod reachability;
 pub(crate) mod thread;
 
 use std::sync::Arc;

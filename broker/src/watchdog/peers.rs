@@ -52,7 +52,7 @@ fn is_cut_off(shard: &Shard) -> bool {
 }
 
 /// All brokers are asked in turn.
-fn next_peers(shard: &Shard, asked_before: usize) -> Vec<i32> {
+pub(super) fn next_peers(shard: &Shard, asked_before: usize) -> Vec<i32> {
     let image = shard.image();
     let ids = image.brokers.keys().copied();
     let mut peers = Vec::from_iter(ids.filter(|id| *id != shard.settings.node_id));
@@ -90,6 +90,7 @@ async fn has_proof(shard: &Shard, peer: i32) -> Result<bool, PeerError> {
     let request = OffsetForLeaderEpochRequest {
         replica_id: node_id,
         topics: vec![topic],
+        tests_listener: false,
     };
     let topics = connection.call(&request).await?.topics;
     let mut results = topics.iter().flat_map(|topic| &topic.partitions);

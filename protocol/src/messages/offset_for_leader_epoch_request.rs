@@ -7,6 +7,7 @@ use crate::codec::{DecodeError, Message, Reader, Request, Writer};
 pub struct OffsetForLeaderEpochRequest {
     pub replica_id: i32,
     pub topics: Vec<OffsetForLeaderTopic>,
+    pub tests_listener: bool,
 }
 
 impl Default for OffsetForLeaderEpochRequest {
@@ -14,6 +15,7 @@ impl Default for OffsetForLeaderEpochRequest {
         Self {
             replica_id: -2,
             topics: Vec::new(),
+            tests_listener: false,
         }
     }
 }
@@ -34,7 +36,13 @@ impl Message for OffsetForLeaderEpochRequest {
             OffsetForLeaderTopic::decode(reader, version)
         })?;
         if flexible {
-            reader.skip_tagged_fields()?;
+            reader.tagged_fields(|reader, tag| {
+                match tag {
+                    10000 => message.tests_listener = reader.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(message)
     }
@@ -49,7 +57,11 @@ impl Message for OffsetForLeaderEpochRequest {
             value.encode(writer, version)
         });
         if flexible {
-            writer.empty_tagged_fields();
+            let mut tags = writer.tagged_fields();
+            if self.tests_listener {
+                tags.field(10000, |writer| writer.bool(self.tests_listener));
+            }
+            tags.finish();
         }
     }
 }

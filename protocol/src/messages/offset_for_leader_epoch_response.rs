@@ -8,6 +8,7 @@ pub struct OffsetForLeaderEpochResponse {
     pub throttle_time_ms: i32,
     pub topics: Vec<OffsetForLeaderTopicResult>,
     pub write_delay_ms: i32,
+    pub is_unreachable: bool,
 }
 
 impl Message for OffsetForLeaderEpochResponse {
@@ -27,6 +28,7 @@ impl Message for OffsetForLeaderEpochResponse {
             reader.tagged_fields(|reader, tag| {
                 match tag {
                     10000 => message.write_delay_ms = reader.i32()?,
+                    10001 => message.is_unreachable = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -46,6 +48,9 @@ impl Message for OffsetForLeaderEpochResponse {
             let mut tags = writer.tagged_fields();
             if self.write_delay_ms != 0 {
                 tags.field(10000, |writer| writer.i32(self.write_delay_ms));
+            }
+            if self.is_unreachable {
+                tags.field(10001, |writer| writer.bool(self.is_unreachable));
             }
             tags.finish();
         }

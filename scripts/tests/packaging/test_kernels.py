@@ -51,7 +51,7 @@ def flood(directory, version, options, records, settings=""):
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgroup_v2(directory, version):
-    """Linux 5.10 cannot lock a buffer and release it later, so one may grow before its backlog is seen, and be reset."""
+    """Linux 5.10 cannot lock a buffer and release it, so one may grow before its backlog is seen, and be reset."""
     console = flood(directory, version, OVERLOAD, records=95)
     expect(console, "receive buffers are limited")
     [lost] = re.findall(r"every producer has advanced; (\d+) connections were lost", console)

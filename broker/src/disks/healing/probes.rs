@@ -124,5 +124,9 @@ fn request(replica_id: i32, probes: &[(LogId, Probe)]) -> OffsetForLeaderEpochRe
             partitions: of_topic.iter().map(partition).collect(),
         })
         .collect();
-    OffsetForLeaderEpochRequest { replica_id, topics }
+    OffsetForLeaderEpochRequest {
+        replica_id,
+        topics,
+        tests_listener: false,
+    }
 }
