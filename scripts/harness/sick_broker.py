@@ -109,18 +109,14 @@ class SickBroker:
     def wait_until_back(self) -> None:
         wait_until(lambda: self.are_isrs(self.node, *self.peers), "every ISR is complete")
 
+    def wait_for_log_line(self, pattern: str) -> None:
+        wait_until(lambda: self.node.log_lines(pattern), f"{self.node.name} logs {pattern!r}")
+
     def assert_stays(self, seconds: float) -> None:
         """The broker remains a leader, and no replica leaves an ISR."""
         assert_holds(
             lambda: self.leads() and self.are_isrs(self.node, *self.peers), "the ISRs and the leaders stay", seconds
         )
-
-    def is_ready(self) -> bool:
-        try:
-            self.node.http("/readyz")
-        except OSError:
-            return False
-        return True
 
     def refuses_connections(self) -> bool:
         try:

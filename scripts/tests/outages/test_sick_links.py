@@ -89,7 +89,7 @@ def test_a_leader_that_its_followers_cannot_reach_hands_over(new_cluster, layout
         wait_until(lambda: not sick.leads(), "the peers lead every partition")
         load.wait_for_every_partition()
         assert sick.network.dropped()
-        assert sick.node.log_lines("its followers cannot reach it")
+        sick.wait_for_log_line("its followers cannot reach it")
         assert not sick.is_fenced()
         sick.network.heal()
 

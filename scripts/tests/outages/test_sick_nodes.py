@@ -68,7 +68,7 @@ def test_a_slow_disk_is_on_standby_while_the_isr_can_spare_it(new_cluster, layou
     with sick.load() as load:
         sick.node.volume.set_limits(SLOW)
         sick.wait_until_out()
-        assert sick.node.log_lines(SLOW_DISK_LINE)
+        sick.wait_for_log_line(SLOW_DISK_LINE)
         assert not sick.is_fenced()
         load.wait_for_every_partition()
         assert_holds(is_only_spare_replica_out, "only the replicas that the ISR can spare are out", QUIET_SECONDS + 2)
@@ -83,11 +83,10 @@ def test_a_slow_disk_is_on_standby_while_the_isr_can_spare_it(new_cluster, layou
         sick.wait_until_out()
         sick.node.volume.set_limits(FAST)
         sick.wait_until_back()
-        assert sick.node.log_lines("quiet period has ended")
+        sick.wait_for_log_line("quiet period has ended")
 
 
 def test_no_replica_goes_on_standby_if_all_disks_are_slow_or_the_setting_is_off(new_cluster):
-    # With the default quiet period, the last step shows that the replicas do not wait for its end.
     sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, settings={})
     admin = sick.cluster.admin
     with sick.load() as load:
@@ -128,7 +127,7 @@ def test_a_hung_disk_is_left_before_its_timeouts(new_cluster, layout, shards, fi
     with sick.load() as load, sick.node.volume.stopped():
         sick.wait_until_out()
         load.wait_for_every_partition()
-        assert sick.node.log_lines(f"{SLOW_DISK_LINE}|is blocked")
+        sick.wait_for_log_line(f"{SLOW_DISK_LINE}|is blocked")
 
 
 @pytest.mark.parametrize(
@@ -146,7 +145,7 @@ def test_a_blocked_shard_gets_its_broker_fenced(new_cluster, layout, shards, blo
     with sick.load() as load:
         with stopped_thread(sick.node, f"shard-{blocked}"):
             wait_until(sick.is_fenced, "the broker is fenced")
-            assert sick.node.log_lines(f"a shard is blocked.* shard={blocked}")
+            sick.wait_for_log_line(f"a shard is blocked.* shard={blocked}")
             wait_until(sick.refuses_connections, "the broker refuses connections")
             load.wait_for_every_partition()
         sick.node.wait_until_ready()
@@ -171,7 +170,7 @@ def test_one_hung_disk_of_two_stops_no_partition(cluster):
     with node.volume.stopped():
         commit = subprocess.Popen(["sync", "--file-system", node.data])
         with VerifiedLoad(cluster, TOPIC, RECORDS_PER_SECOND) as load:
-            wait_until(lambda: node.log_lines(f"a shard is blocked|{SLOW_DISK_LINE}"), "the broker notices the hang")
+            sick.wait_for_log_line(f"a shard is blocked|{SLOW_DISK_LINE}")
             load.wait_for_every_partition()
     commit.wait()
     sick.wait_until_back()
@@ -184,6 +183,6 @@ def test_a_node_that_keeps_pausing_goes_on_standby(new_cluster, layout, shards):
     sick = start(new_cluster, layout, shards)
     with sick.load() as load, random_pauses(sick.node, mean_interval_seconds=0.3, pause_seconds_max=1.5):
         sick.wait_until_out()
-        wait_until(lambda: sick.node.log_lines("its process keeps pausing"), "the broker logs the cause")
+        sick.wait_for_log_line("its process keeps pausing")
         assert not sick.is_fenced()
         load.wait_for_every_partition()
