@@ -29,6 +29,10 @@ class Fault:
     fails_over = False
     # It always lasts until they do; others only now and then, so that brokers also come back before a failover.
     until_failover = False
+    # Its node keeps running. If it is the only fault, it lasts until Millrace accepts writes to every partition.
+    is_gray = False
+    # It delays writes rather than stops them, so it then also lasts until its node is in no ISR.
+    delays_writes = False
     # Between `begin` and `end`, unless it waits for the failover.
     maximum_seconds = math.inf
     # It needs a cluster with or without a separate controller; None for either.
@@ -137,7 +141,7 @@ class NetworkPartition(Fault):
 
     def end(self):
         packets = self.cluster.network.dropped()
-        self.cluster.network.cut([])
+        self.cluster.network.heal()
         return packets
 
 
@@ -159,6 +163,8 @@ class Isolation(NetworkPartition):
 class Deafness(NetworkPartition):
     """A one-way network partition: a node can send but not receive, or the other way round."""
 
+    is_gray = True
+
     def pairs(self, chance):
         is_inbound = chance.random() < 0.5
         self.what += ", inbound" if is_inbound else ", outbound"
@@ -167,6 +173,8 @@ class Deafness(NetworkPartition):
 
 class Bridge(NetworkPartition):
     """Two brokers lose each other, and both still have the third: each sees a majority, and no two see the same."""
+
+    is_gray = True
 
     def pairs(self, chance):
         return both_ways(self.others[-1], [self.others[-2]])

@@ -8,6 +8,7 @@ import paths
 from harness import BROKER, COMBINED, CONTROLLER, MIB, Cluster, network, replica_files, run, segments, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
 from harness.kafka_node import JVM_STATUS_AFTER_SIGTERM
+from harness.slow_volume import VolumeFile
 
 BROKERS = [1, 2, 3]
 SEPARATE_CONTROLLER = 9
@@ -57,6 +58,23 @@ STARTUP_SECONDS = 90
 NO_LEADER = -1
 
 
+class VolumeDisk(disks.Disk):
+    """A disk on a `volume`, whose writes can be delayed."""
+
+    def __init__(self, directory, file_system, size, cleanup):
+        self.volume = VolumeFile(directory / "fuse", size, cleanup)
+        cleanup.callback(run, "umount", "--lazy", self.volume.file.parent)
+        super().__init__(directory, file_system, device=self.volume.file)
+        cleanup.callback(run, "umount", "--lazy", self.mount_point, status=None)
+
+    def mount(self):
+        """Without direct I/O, the loop device would send the volume one write at a time."""
+        self.options = ["-o", "loop"]
+        super().mount()
+        loop = run("findmnt", "--noheadings", "--output=SOURCE", self.mount_point).stdout.strip()
+        run("losetup", "--direct-io=on", loop)
+
+
 class Machines(Cluster):
     """Nodes that reach each other at the addresses of their machines."""
 
@@ -103,8 +121,12 @@ class Machines(Cluster):
         """Gives a stopped node a new, formatted disk."""
         directory = self._images / str(len(list(self._images.iterdir())))
         directory.mkdir()
-        size = f"{DISK_MIB + SHARD_MIB * self.setup.shards}M"
-        self.disks[node.id] = disks.Disk(directory, self.setup.file_system, size)
+        size = (DISK_MIB + SHARD_MIB * self.setup.shards) * MIB
+        if self.setup.slow_volumes:
+            self.disks[node.id] = VolumeDisk(directory, self.setup.file_system, size, self._cleanup)
+            self._cleanup.callback(node.kill)  # the volume ends only when no process has its files open
+        else:
+            self.disks[node.id] = disks.Disk(directory, self.setup.file_system, size)
         node.data = node.settings["log.dirs"] = self.disks[node.id].directory
         node.format(*quorum_options or [NO_INITIAL_CONTROLLERS])
 

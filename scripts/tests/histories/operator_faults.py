@@ -260,7 +260,7 @@ class Restore(OperatorFault):
 
     def begin(self):
         self.disk = self.cluster.disks[self.victim.id]
-        self.snapshot = self.disk.device.with_suffix(".snapshot")
+        self.snapshot = self.disk.mount_point.with_name("snapshot")
         run("fsfreeze", "--freeze", self.disk.mount_point)
         try:
             run("cp", "--sparse=always", self.disk.device, self.snapshot)
@@ -290,7 +290,11 @@ class Restore(OperatorFault):
         """Returns how many bytes of segments the broker has lost."""
         before = self.segment_bytes()
         self.disk.unmount()
-        self.snapshot.replace(self.disk.device)
+        if self.cluster.setup.slow_volumes:
+            run("dd", f"if={self.snapshot}", f"of={self.disk.device}", "bs=1M", "conv=notrunc")
+            self.snapshot.unlink()
+        else:
+            self.snapshot.replace(self.disk.device)
         self.disk.mount()
         return max(0, before - self.segment_bytes())
 

@@ -19,6 +19,7 @@ from tests.histories.cluster_faults import (
     Reserve,
     Stall,
 )
+from tests.histories.gray_faults import BlockedPort, DeadConnections, HungVolume, SlowDisk, Stutter
 from tests.histories.operator_faults import (
     Corruption,
     Deletion,
@@ -35,7 +36,8 @@ from tests.histories.setups import Setup
 
 # Simultaneous faults begin in this order and end in the opposite one: the first need a running, reachable node.
 ALL = [
-    *(Maintenance, Quota, Move, Dismissal, Clock, Full, Reserve, Kill, Pause, Isolation, Deafness, Bridge, Power),
+    *(Maintenance, Quota, Move, Dismissal, Clock, Full, Reserve, DeadConnections, SlowDisk, HungVolume, Stutter),
+    *(Kill, Pause, Isolation, Deafness, Bridge, BlockedPort, Power),
     *(Stall, Deletion, Corruption, Flip, Indexes, Repair, Failure, Hang, Restore, Replacement, Recovery),
 ]
 # Every run has so many kinds, however long they take. One that comes alone takes about twice as long, and counts twice.

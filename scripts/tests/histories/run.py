@@ -112,6 +112,8 @@ class Run:
         seconds = min(seconds, *(kind.maximum_seconds for kind in kinds))
         alone = kinds[0].alone
         until_failover = all(kind.fails_over for kind in kinds) and (kinds[0].until_failover or chance.random() < 0.33)
+        is_gray = len(kinds) == 1 and kinds[0].is_gray and not self.setup.is_kafka
+        until_failover |= is_gray
         if (alone or until_failover) and not self._expect_health():
             return False
         faults = [kind(self.cluster, victim, random.Random(chance.random())) for kind in kinds]
@@ -130,7 +132,8 @@ class Run:
                 fault.begin()
                 ends.callback(self._end, fault, line)
             end = time.monotonic() + seconds
-            is_live = not until_failover or self.franz.execute("probe")
+            is_live = not (is_gray and kinds[0].delays_writes) or self._expect_standby(victim)
+            is_live = is_live and (not until_failover or self.franz.execute("probe"))
             time.sleep(max(0, end - time.monotonic()))
         if is_live and second:
             self._interrupt_repair(second, chance.uniform(*SECOND_PERIOD))
@@ -167,8 +170,11 @@ class Run:
     def _expect_health(self):
         return self._expect("await", "every replica catches up", self.cluster.wait_until_healthy)
 
+    def _expect_standby(self, node):
+        return self._expect("await", f"{node.name} leaves every ISR", lambda: self.cluster.wait_until_out_of_isr(node))
+
     def _expect(self, kind, what, check):
-        """For a cluster without a fault. A failure becomes a finding of the history's check."""
+        """A failure becomes a finding of the history's check."""
         line = self.recorder.begin(kind, what=what)
         try:
             check()

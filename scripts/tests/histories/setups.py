@@ -36,6 +36,8 @@ class Setup:
     shard_moves: bool = False
     # Relaxed durability, unclean elections and retention are at work in further topics.
     lossy_topics: bool = False
+    # The disks are volumes that can be slow or hang below their file system.
+    slow_volumes: bool = False
     is_kafka: bool = False
 
     @classmethod
@@ -52,6 +54,7 @@ class Setup:
             write_budget=WRITE_BUDGETS[seed % len(WRITE_BUDGETS)],
             header_validation=seed % 2 == 0,
             lossy_topics=True,
+            slow_volumes=seed % 5 < 3,
         )
         return setup.with_shard_moves() if seed % 4 == 2 else setup
 

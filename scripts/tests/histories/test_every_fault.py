@@ -22,6 +22,7 @@ from tests.histories.cluster_faults import (
     Reserve,
     Stall,
 )
+from tests.histories.gray_faults import BlockedPort, DeadConnections, HungVolume, SlowDisk, Stutter
 from tests.histories.machines import Machines
 from tests.histories.operator_faults import (
     Corruption,
@@ -49,7 +50,7 @@ def fixed_plan(seed, kinds, **setup):
 PLANS = [
     fixed_plan(
         3056,
-        [Dismissal, Deafness, Repair, Failure],
+        [Dismissal, Deafness, DeadConnections, Repair, Failure],
         file_system="ext4",
         shards=3,
         mailbox_messages=64,
@@ -69,7 +70,7 @@ PLANS = [
     ),
     fixed_plan(
         3058,
-        [Kill, Bridge, Deletion, Flip],
+        [Kill, Bridge, Stutter, Deletion, Flip],
         file_system="xfs",
         shards=2,
         mailbox_messages=1024,
@@ -80,7 +81,8 @@ PLANS = [
     ),
     fixed_plan(
         3010,
-        [Quota, Pause, Indexes, Recovery],
+        [Quota, Pause, SlowDisk, Indexes, Recovery],
+        slow_volumes=True,
         file_system="xfs",
         shards=4,
         mailbox_messages=64,
@@ -90,7 +92,7 @@ PLANS = [
     ),
     fixed_plan(
         3011,
-        [Maintenance, Move, Full, Reserve, Restore],
+        [Maintenance, Move, Full, Reserve, BlockedPort, Restore],
         lossy_topics=True,
         file_system="ext4",
         shards=4,
@@ -101,7 +103,8 @@ PLANS = [
     ),
     fixed_plan(
         3012,
-        [Clock, Stall, Corruption],
+        [Clock, HungVolume, Stall, Corruption],
+        slow_volumes=True,
         file_system="ext4",
         shards=1,
         mailbox_messages=16,
@@ -136,5 +139,6 @@ def test_the_plans_have_every_variant_of_the_setup():
     setups = [plan.setup for plan in PLANS]
     assert {setup.file_system for setup in setups} == {"ext4", "xfs"}
     assert {setup.shards for setup in setups} >= {1, 2, 4}
-    for flag in ("separate_controller", "shard_moves", "slow_failover", "lossy_topics", "header_validation"):
+    flags = ("separate_controller", "shard_moves", "slow_failover", "lossy_topics", "header_validation", "slow_volumes")
+    for flag in flags:
         assert {getattr(setup, flag) for setup in setups} == {False, True}, flag
