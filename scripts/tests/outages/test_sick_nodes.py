@@ -170,8 +170,8 @@ def test_one_hung_disk_of_two_stops_no_partition(cluster):
     with node.volume.stopped():
         commit = subprocess.Popen(["sync", "--file-system", node.data])
         with VerifiedLoad(cluster, TOPIC, RECORDS_PER_SECOND) as load:
-            sick.wait_for_log_line(f"a shard is blocked|{SLOW_DISK_LINE}")
             load.wait_for_every_partition()
+            sick.wait_for_log_line(f"a shard is blocked|{SLOW_DISK_LINE}")
     commit.wait()
     sick.wait_until_back()
 
