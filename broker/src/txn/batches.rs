@@ -26,10 +26,14 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What one transaction contributes to a request.
 pub(super) trait Part: Sized + 'static {
+    type Group: Ord + Copy;
     type Key: Ord + Clone;
     type Outcome;
 
     fn batches(shard: &Shard) -> &Batches<Self>;
+
+    /// Only parts of the same group share a request.
+    fn group(&self) -> Self::Group;
 
     /// See [`Queued::key`].
     fn key(&self) -> Self::Key;
@@ -43,9 +47,10 @@ pub(super) trait Part: Sized + 'static {
 
 type Waiter<P> = (P, Sender<<P as Part>::Outcome>);
 type Queue<P> = VecDeque<Queued<<P as Part>::Key, Waiter<P>>>;
+type Queues<P> = BTreeMap<(i32, <P as Part>::Group), Queue<P>>;
 
-/// The queues of one shard, by broker. A broker has one for as long as a task sends its requests.
-pub(super) struct Batches<P: Part>(RefCell<BTreeMap<i32, Queue<P>>>);
+/// The queues of one shard, by broker and group. Each exists for as long as a task sends its requests.
+pub(super) struct Batches<P: Part>(RefCell<Queues<P>>);
 
 impl<P: Part> Default for Batches<P> {
     fn default() -> Self {
@@ -54,32 +59,34 @@ impl<P: Part> Default for Batches<P> {
 }
 
 impl<P: Part> Batches<P> {
-    /// Removes the broker's queue if it is empty.
-    fn next(&self, broker: i32) -> Option<Vec<Waiter<P>>> {
+    /// Removes the queue if it is empty.
+    fn next(&self, broker: i32, group: P::Group) -> Option<Vec<Waiter<P>>> {
         let mut queues = self.0.borrow_mut();
-        let batch = take_batch(queues.get_mut(&broker)?);
+        let batch = take_batch(queues.get_mut(&(broker, group))?);
         if batch.is_empty() {
-            queues.remove(&broker);
+            queues.remove(&(broker, group));
             return None;
         }
         Some(batch)
     }
 }
 
-/// Sends a part with the next request to the broker, and returns when that request has ended.
+/// Sends a part with the next request to the broker, and returns when that request has ended. Dropping the future does not
+/// withdraw the part.
 pub(super) async fn send_together<P: Part>(shard: &Rc<Shard>, broker: i32, part: P) -> P::Outcome {
     let (sender, outcome) = async_channel::bounded(1);
+    let group = part.group();
     let queued = Queued {
         key: part.key(),
         bytes: part.bytes(),
         part: (part, sender),
     };
     let start_sending = || {
-        tasks::spawn(send_queued::<P>(Rc::clone(shard), broker)).detach();
+        tasks::spawn(send_queued::<P>(Rc::clone(shard), broker, group)).detach();
         Queue::<P>::new()
     };
     (P::batches(shard).0.borrow_mut())
-        .entry(broker)
+        .entry((broker, group))
         .or_insert_with(start_sending)
         .push_back(queued);
     match outcome.recv().await {
@@ -94,8 +101,8 @@ pub(super) async fn send_alone<P: Part>(shard: &Shard, broker: i32, part: P) -> 
     P::send(shard, broker, &[part]).await.swap_remove(0)
 }
 
-async fn send_queued<P: Part>(shard: Rc<Shard>, broker: i32) {
-    while let Some(batch) = P::batches(&shard).next(broker) {
+async fn send_queued<P: Part>(shard: Rc<Shard>, broker: i32, group: P::Group) {
+    while let Some(batch) = P::batches(&shard).next(broker, group) {
         let mut request = tasks::spawn(send_batch::<P>(Rc::clone(&shard), broker, batch));
         if let Err(Elapsed) = tasks::timeout(OVERLAP_AFTER, &mut request).await {
             request.detach();

@@ -1,5 +1,10 @@
 //! One attempt to write a transaction's marker to its partitions: one request to each leader, this broker included. A
 //! request to another broker also carries the markers of other transactions. Shell.
+//!
+//! A transaction waits until the request with its marker has ended, even if its own partitions have moved. The marker could
+//! otherwise arrive after they have moved back, and end the producer's next transaction. When a silent broker is fenced, it
+//! loses all partitions that have another replica in the ISR. Their markers do not share a request with those of its other
+//! partitions, so that their request is then abandoned.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -55,6 +60,8 @@ type Codes<'a> = HashMap<(i64, &'a str, i32), i16>;
 pub(super) struct RemoteMarker {
     marker: Marker,
     ids: Vec<PartitionId>,
+    /// Each of the partitions has another replica in its ISR.
+    can_fail_over: bool,
 }
 
 /// Returns a result for each partition, in any order. `Ok` means that the marker is committed.
@@ -72,11 +79,20 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
     let local = by_leader.remove(&own);
     let mut requests = Vec::with_capacity(by_leader.len());
     for (leader, ids) in by_leader {
-        let remote = RemoteMarker { marker, ids };
+        let can_fail_over = ids.iter().all(|id| has_follower_in_isr(&image, *id));
+        let remote = RemoteMarker {
+            marker,
+            ids,
+            can_fail_over,
+        };
         requests.push(tasks::spawn(write_remote(Rc::clone(shard), leader, remote)));
     }
     if let Some(ids) = local {
-        results.extend(future::or(write_local(shard, marker, &ids), watch(shard, own, &ids)).await);
+        let abandoned = async {
+            watch(shard, own, &ids).await;
+            fail_all(&ids, &MarkerError::NoResponse)
+        };
+        results.extend(future::or(write_local(shard, marker, &ids), abandoned).await);
     }
     for request in requests {
         results.extend(request.await);
@@ -84,22 +100,9 @@ pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
     results
 }
 
-/// Reports the stall of a request in flight, and abandons the request once other brokers lead all
-/// of its partitions. Abandoning it earlier would send the same leader a second marker, which could
-/// overtake the first.
-async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
-    let report = |id| report_stall(shard, id, &MarkerError::NoResponse);
-    until_moved(shard, leader, ids, |id| _ = report(id)).await;
-    fail_all(ids, &MarkerError::NoResponse)
-}
-
-/// Waits until other brokers lead all these partitions. Each check calls `on_remaining` for those that have not moved.
-async fn until_moved(
-    shard: &Shard,
-    leader: i32,
-    ids: &[PartitionId],
-    on_remaining: impl Fn(PartitionId),
-) {
+/// Reports the stall of a request in flight, and returns once other brokers lead all of its partitions. Abandoning the
+/// request earlier would send the same leader a second marker, which could overtake the first.
+async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) {
     loop {
         tasks::sleep(CHECK_INTERVAL).await;
         let image = shard.image();
@@ -107,7 +110,9 @@ async fn until_moved(
         if !ids.iter().any(remains) {
             return;
         }
-        ids.iter().copied().filter(remains).for_each(&on_remaining);
+        for id in ids.iter().copied().filter(remains) {
+            report_stall(shard, id, &MarkerError::NoResponse);
+        }
     }
 }
 
@@ -133,6 +138,12 @@ fn leader_of(
     (partition.leader >= 0).then_some(partition.leader)
 }
 
+fn has_follower_in_isr(image: &ClusterImage, id: PartitionId) -> bool {
+    let topic = image.topic_by_id(id.topic_id);
+    let partition = topic.and_then(|topic| topic.partition(id.index));
+    partition.is_some_and(|partition| partition.isr.len() > 1)
+}
+
 fn fail_all(ids: &[PartitionId], error: &MarkerError) -> Results {
     ids.iter().map(|id| (*id, Err(error.clone()))).collect()
 }
@@ -148,24 +159,24 @@ async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> 
 
 async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
     let is_failing = |id: &PartitionId| shard.stalls.is_failing(Activity::Marker, *id);
-    let ids = remote.ids.clone();
-    let sent = async {
-        if ids.iter().any(is_failing) {
-            batches::send_alone(&shard, leader, remote).await
-        } else {
-            batches::send_together(&shard, leader, remote).await
-        }
-    };
-    // A transaction leaves its batch when its own partitions have moved.
-    future::or(sent, watch(&shard, leader, &ids)).await
+    if remote.ids.iter().any(is_failing) {
+        batches::send_alone(&shard, leader, remote).await
+    } else {
+        batches::send_together(&shard, leader, remote).await
+    }
 }
 
 impl Part for RemoteMarker {
+    type Group = bool;
     type Key = i64;
     type Outcome = Results;
 
     fn batches(shard: &Shard) -> &Batches<Self> {
         &shard.transactions.remote_markers
+    }
+
+    fn group(&self) -> bool {
+        self.can_fail_over
     }
 
     fn key(&self) -> i64 {
@@ -180,19 +191,19 @@ impl Part for RemoteMarker {
         let image = shard.image();
         let mut request = WriteTxnMarkersRequest::default();
         let mut all_ids = Vec::new();
-        for Self { marker, ids } in parts {
+        for Self { marker, ids, .. } in parts {
             let markers = ids.iter().filter_map(|id| encode(&image, *id, marker));
             request.markers.extend(markers);
             all_ids.extend(ids);
         }
         let sending = Box::pin(async { Some(peers::send(shard, leader, &request).await) });
         let moved = async {
-            until_moved(shard, leader, &all_ids, |_| {}).await;
+            watch(shard, leader, &all_ids).await;
             None
         };
         let response = future::or(sending, moved).await;
         let codes = (response.as_ref()).map(|response| response.as_ref().map(codes_of));
-        let results_of = |Self { marker, ids }: &Self| match &codes {
+        let results_of = |Self { marker, ids, .. }: &Self| match &codes {
             None => fail_all(ids, &MarkerError::NoResponse),
             Some(Err(error)) => fail_all(ids, &MarkerError::RequestFailed(error.to_string())),
             Some(Ok(codes)) => {

@@ -117,12 +117,15 @@ fn encode(request: &PartitionsRequest) -> AddPartitionsToTxnTransaction {
 }
 
 impl Part for AddPartitionsToTxnTransaction {
+    type Group = ();
     type Key = String;
     type Outcome = Missing;
 
     fn batches(shard: &Shard) -> &Batches<Self> {
         &shard.transactions.remote_coordinators.batches
     }
+
+    fn group(&self) {}
 
     fn key(&self) -> String {
         self.transactional_id.clone()

@@ -1,9 +1,17 @@
 """The markers and verifications of many transactions share a request, and one that is stuck does not block the rest."""
 
 import contextlib
+import socket
+import socketserver
+import threading
+import time
 
-from harness import error_codes, produce_request, record_batch, wait_until
-from tests.replication.clusters import KEEP_IN_ISR, call_until_accepted, start_brokers
+import pytest
+
+from harness import BROKER, batches, error_codes, produce_request, record_batch, wait_until
+from harness.connection import HOST
+from tests.replication import clusters
+from tests.replication.clusters import KEEP_IN_ISR, call_until_accepted, leader_id, start_brokers
 
 TRANSACTIONS = 40
 # The timeout of a request to another broker.
@@ -31,10 +39,14 @@ def new_producer(coordinator, name):
 def begin(coordinator, topic, count):
     producers = [new_producer(coordinator, f"{topic}-{number}") for number in range(count)]
     for producer in producers:
-        fields = producer | {"topics": [{"name": topic, "partitions": [0]}]}
-        request = {f"v3_and_below_{name}": value for name, value in fields.items()}
-        call_until_accepted(coordinator, "AddPartitionsToTxn", 3, request)
+        add_partition(coordinator, topic, producer)
     return producers
+
+
+def add_partition(coordinator, topic, producer):
+    fields = producer | {"topics": [{"name": topic, "partitions": [0]}]}
+    request = {f"v3_and_below_{name}": value for name, value in fields.items()}
+    call_until_accepted(coordinator, "AddPartitionsToTxn", 3, request)
 
 
 def commit_at_once(coordinator, follower, producers):
@@ -101,10 +113,15 @@ def test_markers_complete_beside_one_that_cannot_commit(cluster):
     wait_for_commits(coordinator, stuck)
 
 
-def test_markers_go_to_a_new_leader_beside_one_whose_partition_has_none(cluster):
+@pytest.mark.parametrize("is_connected", [False, True])
+def test_markers_go_to_a_new_leader_beside_one_whose_partition_has_none(cluster, is_connected):
     coordinator, follower, hanging, _ = start(cluster, 4, [[1, 2]])
     cluster.admin.create_topic("moving", assignment=[[3, 4]])
     cluster.admin.create_topic("single", assignment=[[3]])
+    if is_connected:
+        earlier = begin(coordinator, "single", 1)
+        call_until_accepted(coordinator, "EndTxn", 3, earlier[0] | {"committed": True})
+        wait_for_commits(coordinator, earlier)
     moving = begin(coordinator, "moving", 10)
     stuck = begin(coordinator, "single", 1)
     with hanging.paused():
@@ -113,6 +130,81 @@ def test_markers_go_to_a_new_leader_beside_one_whose_partition_has_none(cluster)
         call_until_accepted(coordinator, "AlterPartitionReassignments", 0, {"timeout_ms": 10_000, "topics": [move]})
         wait_until(lambda: states(coordinator, moving) == {"CompleteCommit"}, "they are complete", REQUEST_SECONDS / 2)
     wait_for_commits(coordinator, stuck)
+
+
+class HoldsCoordinator(socketserver.BaseRequestHandler):
+    """A proxy that holds the connections for the markers of broker 1 until the server's `released` is set."""
+
+    def handle(self):
+        with contextlib.suppress(OSError), socket.create_connection((HOST, self.server.target_port)) as target:
+            first = self.request.recv(4096)
+            if b"broker-1-peer" in first:
+                self.server.released.wait()
+            target.sendall(first)
+            threading.Thread(target=self.copy, args=(target, self.request), daemon=True).start()
+            self.copy(self.request, target)
+
+    @staticmethod
+    def copy(source, sink):
+        with contextlib.suppress(OSError):
+            while piece := source.recv(4096):
+                sink.sendall(piece)
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.fixture
+def proxy():
+    with socketserver.ThreadingTCPServer((HOST, 0), HoldsCoordinator) as server:
+        server.daemon_threads = True
+        server.released = threading.Event()
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server
+        server.released.set()
+        server.shutdown()
+
+
+@pytest.mark.parametrize("staying_replicas", [[3], [3, 4]], ids=["one_replica", "two_replicas"])
+def test_a_delayed_marker_does_not_end_the_next_transaction(cluster, proxy, staying_replicas):
+    """The partition moves away and back while the request is delayed. Another transaction's partition stays."""
+    settings = KEEP_IN_ISR | {"millrace.shards": 1, "inter.broker.listener.name": "INTERNAL"}
+    clusters.spawn_controller(cluster, KEEP_IN_ISR)
+    nodes = [cluster.add(BROKER, node_id=node_id) for node_id in range(1, 5)]
+    coordinator, follower, leader, _ = nodes
+    ports = {node: node.add_listener("INTERNAL", "PLAINTEXT") for node in nodes}
+    proxy.target_port = ports[leader]
+    proxied = f"INTERNAL://{HOST}:{proxy.server_address[1]}"
+    leader.settings["advertised.listeners"] = f"PLAINTEXT://{leader.address},{proxied}"
+    clusters.start(*clusters.configure(cluster, settings))
+    cluster.admin.create_topic("__transaction_state", assignment=[[1, 2]], configs={"cleanup.policy": "compact"})
+    cluster.admin.create_topic("t", assignment=[[3, 4]])
+    cluster.admin.create_topic("staying", assignment=[staying_replicas])
+    moving = begin(coordinator, "t", 4)
+    staying = begin(coordinator, "staying", 1)
+    commit_at_once(coordinator, follower, moving[:2] + staying + moving[2:])
+    for replicas in [4, 3], [3, 4]:
+        cluster.admin.reassign("t", replicas)
+        cluster.admin.elect_leader("t")
+        wait_until(lambda new=replicas[0]: {leader_id(node, "t") for node in nodes} == {new}, "the leader has changed")
+        time.sleep(1.5)  # the coordinator checks its requests against the metadata
+
+    def begin_next(producers):
+        for producer in producers:
+            add_partition(coordinator, "t", producer)
+        assert set(produce_at_once(leader, VERIFYING_PRODUCE, producers)) <= {NONE}
+
+    complete = [producer for producer in moving if states(coordinator, [producer]) == {"CompleteCommit"}]
+    begin_next(complete)
+    proxy.released.set()
+    wait_for_commits(coordinator, staying)
+    begin_next([producer for producer in moving if producer not in complete])
+    for producer in moving:
+        call_until_accepted(coordinator, "EndTxn", 3, producer | {"committed": False})
+    wait_until(lambda: states(coordinator, moving) == {"CompleteAbort"}, "the transactions are aborted")
+    with leader.connect() as consumer:
+        fetched = consumer.fetch("t", {0: 0}, isolation_level=1)[0]
+    written = {batch.base_offset for batch in batches(fetched["records"]) if not batch.is_control}
+    assert len(written) == len(moving)
+    assert {aborted["first_offset"] for aborted in fetched["aborted_transactions"]} == written
 
 
 def test_partitions_are_added_beside_a_coordinator_that_cannot_commit(cluster):
