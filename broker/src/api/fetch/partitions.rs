@@ -11,7 +11,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use slab::Slab;
 
-use super::unwritten::Unwritten;
+use super::unwritten::{Unwritten, UnwrittenTotal};
 use crate::partition::Bounds;
 use crate::shard::fetch_sessions::PartitionFetch;
 
@@ -109,8 +109,7 @@ pub(super) struct SessionPartitions {
     /// The source of positions and of the numbers of reads.
     sequence: u64,
     held_bytes: usize,
-    /// The sum over the partitions.
-    unwritten_bytes: usize,
+    unwritten: UnwrittenTotal,
 }
 
 impl SessionPartitions {
@@ -132,7 +131,9 @@ impl SessionPartitions {
             return;
         }
         let (mut held_bytes, mut listed) = (0, 0);
+        let mut unwritten = UnwrittenTotal::default();
         for (slot, entry) in &self.entries {
+            unwritten.add(&entry.unwritten);
             held_bytes += entry.key.held_bytes();
             listed += usize::from(entry.is_listed);
             assert_eq!(
@@ -161,13 +162,8 @@ impl SessionPartitions {
             "no key outlasts its partition"
         );
         assert_eq!(self.held_bytes, held_bytes, "every partition is charged");
-        let unwritten = self
-            .entries
-            .iter()
-            .map(|(_, entry)| entry.unwritten.bytes());
         assert_eq!(
-            self.unwritten_bytes,
-            unwritten.sum::<usize>(),
+            self.unwritten, unwritten,
             "all unwritten records are counted"
         );
         assert!(
@@ -250,12 +246,12 @@ impl SessionPartitions {
     fn note_written(&mut self, slot: usize, params: PartitionFetch) -> i64 {
         let entry = &mut self.entries[slot];
         let is_same_epoch = params.current_leader_epoch == entry.params.current_leader_epoch;
-        self.unwritten_bytes -= entry.unwritten.bytes();
+        self.unwritten.remove(&entry.unwritten);
         if params.is_reset || !is_same_epoch {
             entry.unwritten = Unwritten::default();
         }
         entry.unwritten.remove_before(params.reported_offset);
-        self.unwritten_bytes += entry.unwritten.bytes();
+        self.unwritten.add(&entry.unwritten);
         if entry.unwritten.is_empty() {
             params.reported_offset
         } else {
@@ -267,9 +263,10 @@ impl SessionPartitions {
     #[inline(never)]
     pub(super) fn continue_after(&mut self, slot: usize, end_offset: i64, bytes: usize) {
         let entry = &mut self.entries[slot];
+        self.unwritten.remove(&entry.unwritten);
         entry.unwritten.add(entry.params.fetch_offset, bytes);
         entry.params.fetch_offset = end_offset;
-        self.unwritten_bytes += bytes;
+        self.unwritten.add(&entry.unwritten);
     }
 
     /// Whether a pipelining follower may be sent further records of a partition.
@@ -283,9 +280,8 @@ impl SessionPartitions {
         let Entry {
             unwritten, params, ..
         } = &self.entries[slot];
-        let excess_bytes = self.unwritten_bytes.saturating_sub(unwritten_bytes_max);
         (unwritten.is_empty() || !params.waits_for_write)
-            && unwritten.takes_more(excess_bytes, response_bytes_max)
+            && unwritten.takes_more(self.unwritten, unwritten_bytes_max, response_bytes_max)
     }
 
     fn add(&mut self, key: PartitionKey, params: PartitionFetch) -> usize {
@@ -318,7 +314,7 @@ impl SessionPartitions {
             };
             self.slots.remove(&entry.key);
             self.held_bytes -= entry.key.held_bytes();
-            self.unwritten_bytes -= entry.unwritten.bytes();
+            self.unwritten.remove(&entry.unwritten);
             if let Ok(target) = entry.target {
                 self.unwatched.push((target.owner, slot));
             }
@@ -518,7 +514,7 @@ mod tests {
             partitions.check_invariants();
             (
                 partitions.get(slot).params.fetch_offset,
-                partitions.unwritten_bytes,
+                partitions.unwritten.bytes,
             )
         };
         assert_eq!(report(&[20, 30], 10, false), (30, 200));
