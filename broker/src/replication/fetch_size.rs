@@ -4,6 +4,9 @@
 //! grows with a backlog. Every fetcher may have the base size, and what it takes beyond that comes out of one budget of
 //! its shard. With pipelining the bytes arrive in several responses, so that other partitions do not wait for a large one.
 //! Otherwise they are one response, which the partitions with a backlog share evenly.
+//!
+//! A follower sends a request only after a response or a write, so that often just two are in flight. A pipelined response
+//! therefore also grows for as long as a round takes little more than a round trip, which shows that the link is idle.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -22,6 +25,8 @@ const BASE_FACTOR_MAX: usize = 32;
 /// On a slow network or disk a backlog gets only what takes about this long. The produces to all other partitions of
 /// the fetcher wait for each round.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(250);
+/// With pipelining on a long link, the bytes of this many round trips may be on their way, even if that takes longer.
+const ROUND_TRIPS_UNWRITTEN: u32 = 3;
 /// With pipelining, small responses come between the large ones. They count only after this time without a large one.
 const GROWTH_KEPT_FOR: Duration = Duration::from_secs(1);
 /// A partition that gets no records for this long has no backlog.
@@ -63,6 +68,37 @@ impl Drop for Grant {
     }
 }
 
+/// The bytes of a shard's late updates, by log directory. The fetchers no longer wait for such an update, so the limits of
+/// their fetches do not count it.
+#[derive(Debug, Default)]
+pub(super) struct LateBytes(BTreeMap<usize, LateInDirectory>);
+
+#[derive(Debug, Default)]
+struct LateInDirectory {
+    bytes: usize,
+    is_full: bool,
+}
+
+impl LateBytes {
+    pub(super) fn add(&mut self, directory: usize, bytes: usize, bytes_max: usize) {
+        let late = self.0.entry(directory).or_default();
+        late.bytes += bytes;
+        late.is_full |= late.bytes > bytes_max;
+    }
+
+    /// A directory stays full until half of its limit is free, so that its partitions do not rejoin after every write.
+    pub(super) fn remove(&mut self, directory: usize, bytes: usize, bytes_max: usize) {
+        let late = self.0.entry(directory).or_default();
+        assert!(bytes <= late.bytes, "only late bytes are removed");
+        late.bytes -= bytes;
+        late.is_full &= late.bytes > bytes_max / 2;
+    }
+
+    pub(super) fn is_full(&self, directory: usize) -> bool {
+        self.0.get(&directory).is_some_and(|late| late.is_full)
+    }
+}
+
 /// The limits of the fetches on one connection.
 #[derive(Debug)]
 pub(super) struct FetchSize {
@@ -74,8 +110,12 @@ pub(super) struct FetchSize {
     response_usual: usize,
     /// What the next request adds to the base size, if the budget allows.
     extra_wanted: usize,
-    /// What can be transferred and written in `ROUND_TIME_MAX`, at the speed of the last round.
+    /// What can be transferred and written in the time that a round may take, at the speed of the last round.
     bytes_in_time: usize,
+    /// The shortest response time since the backlog began.
+    round_trip: Duration,
+    /// See [`Round::long_link_bytes`].
+    long_link_bytes: usize,
     /// When the last round ended that lets the next one grow.
     grown_at: Duration,
     /// The memory for the responses in flight.
@@ -89,10 +129,27 @@ pub(super) struct FetchSize {
 pub(super) struct Round {
     /// Of its records, and of those that were probably on their way behind it.
     pub(super) bytes: usize,
-    /// Since its request was sent.
+    /// From its request until it arrived.
+    pub(super) response_time: Duration,
+    /// From its request until it was written.
     pub(super) time: Duration,
     /// Some of its records may be subject to a replication throttle.
     pub(super) is_throttled: bool,
+}
+
+/// The bytes that take `time`, if `bytes` take `measured`.
+fn scale(bytes: usize, time: Duration, measured: Duration) -> usize {
+    let scaled = bytes as u128 * time.as_micros() / measured.as_micros().max(1);
+    usize::try_from(scaled).unwrap_or(usize::MAX)
+}
+
+impl Round {
+    /// The size that a response should have to use a long link: the bytes of one round trip, less the share of this
+    /// round that went into transfer, queues and writing. On a slow link or disk that leaves less than the base size.
+    fn long_link_bytes(self, round_trip: Duration) -> usize {
+        let in_round_trip = scale(self.bytes, round_trip, self.time);
+        scale(in_round_trip, round_trip, self.time)
+    }
 }
 
 impl FetchSize {
@@ -112,6 +169,8 @@ impl FetchSize {
             response_usual,
             extra_wanted: 0,
             bytes_in_time: 0,
+            round_trip: Duration::MAX,
+            long_link_bytes: 0,
             grown_at: Duration::ZERO,
             grant: None,
             backlogged: BTreeMap::new(),
@@ -142,13 +201,18 @@ impl FetchSize {
     }
 
     pub(super) fn response_bytes_max(&self) -> usize {
-        let responses = if self.is_pipelined {
-            FETCHES_IN_FLIGHT_MAX
-        } else {
-            1
-        };
-        self.response_base
-            .max(self.unwritten_bytes_max() / responses)
+        let unwritten = self.unwritten_bytes_max();
+        if !self.is_pipelined {
+            return unwritten;
+        }
+        // One response is transferred while another is written.
+        let on_long_link = self
+            .long_link_bytes
+            .min(unwritten / 2)
+            .min(self.response_usual);
+        (unwritten / FETCHES_IN_FLIGHT_MAX)
+            .max(on_long_link)
+            .max(self.response_base)
     }
 
     pub(super) fn partition_bytes_max(&self, id: PartitionId) -> usize {
@@ -186,17 +250,23 @@ impl FetchSize {
     }
 
     pub(super) fn end_round(&mut self, round: Round, now: Duration) {
+        self.round_trip = self.round_trip.min(round.response_time);
         if !self.grows_after(round.bytes) {
             if !self.is_pipelined || now >= self.grown_at + GROWTH_KEPT_FOR {
                 self.extra_wanted = 0;
+                self.round_trip = Duration::MAX;
+                self.backlogged.clear();
             }
             return;
         }
         self.grown_at = now;
         self.backlogged.retain(|_, at| now < *at + BACKLOG_EXPIRY);
-        let in_time = round.bytes as u128 * ROUND_TIME_MAX.as_micros();
-        self.bytes_in_time =
-            usize::try_from(in_time / round.time.as_micros().max(1)).unwrap_or(usize::MAX);
+        let mut time_max = ROUND_TIME_MAX;
+        if self.is_pipelined {
+            time_max = time_max.max(ROUND_TRIPS_UNWRITTEN * self.round_trip);
+        }
+        self.bytes_in_time = scale(round.bytes, time_max, round.time);
+        self.long_link_bytes = round.long_link_bytes(self.round_trip);
         let largest = BASE_FACTOR_MAX * self.response_base;
         let bytes_max = if self.is_pipelined {
             self.bytes_in_time.clamp(self.response_base, largest)
@@ -232,6 +302,7 @@ mod tests {
             size.received(id(0), bytes, is_throttled, Duration::ZERO);
             let round = Round {
                 bytes,
+                response_time: Duration::from_millis(millis),
                 time: Duration::from_millis(millis),
                 is_throttled,
             };
@@ -254,6 +325,7 @@ mod tests {
         let mut limits_after = |bytes, millis, now_ms| {
             let round = Round {
                 bytes,
+                response_time: Duration::from_millis(1),
                 time: Duration::from_millis(millis),
                 is_throttled: false,
             };
@@ -270,12 +342,72 @@ mod tests {
         assert_eq!(limits_after(2 * MIB, 250, 2000), [2, 1]);
     }
 
+    /// The size in MiB that the responses reach with two requests in flight, on a link of `mib_per_second`.
+    fn pipelined_size(round_trip_ms: u64, mib_per_second: u64) -> usize {
+        let mut size = FetchSize::new(&settings());
+        let memory = Rc::default();
+        let round_trip = Duration::from_millis(round_trip_ms);
+        for number in 0..16 {
+            size.begin_round(&memory, 128 * MIB, true);
+            let bytes = size.partition_bytes_max(id(0));
+            let transfer = Duration::from_micros(bytes as u64 / mib_per_second);
+            let in_flight = if number == 0 { 1 } else { 2 };
+            let time = (round_trip + transfer).max(in_flight * transfer);
+            let round = Round {
+                bytes: in_flight as usize * bytes,
+                response_time: time,
+                time,
+                is_throttled: false,
+            };
+            size.received(id(0), bytes, false, Duration::ZERO);
+            size.end_round(round, Duration::ZERO);
+        }
+        size.response_bytes_max() / MIB
+    }
+
+    #[test]
+    fn pipelined_responses_grow_on_a_long_link_but_not_on_a_slow_one() {
+        for round_trip_ms in [80, 150, 400] {
+            let mib = pipelined_size(round_trip_ms, 200);
+            assert!((5..=10).contains(&mib), "{mib} MiB at {round_trip_ms} ms");
+        }
+        assert_eq!([1, 20].map(|speed| pipelined_size(2, speed)), [1; 2]);
+    }
+
+    #[test]
+    fn a_backlog_that_has_ended_takes_no_share_of_the_next_one() {
+        let mut size = FetchSize::new(&settings());
+        size.received(id(1), MIB, false, Duration::ZERO);
+        let idle = Round {
+            bytes: 0,
+            response_time: Duration::ZERO,
+            time: Duration::ZERO,
+            is_throttled: false,
+        };
+        size.end_round(idle, Duration::ZERO);
+        assert_eq!(rounds(&mut size, 128 * MIB, 125, false), [1, 2, 4, 8]);
+    }
+
+    #[test]
+    fn a_directory_is_full_from_its_limit_until_half_of_that_is_written() {
+        let mut late = LateBytes::default();
+        late.add(1, 60, 100);
+        assert!(!late.is_full(1));
+        late.add(1, 60, 100);
+        assert!(late.is_full(1) && !late.is_full(0));
+        late.remove(1, 60, 100);
+        assert!(late.is_full(1));
+        late.remove(1, 10, 100);
+        assert!(!late.is_full(1));
+    }
+
     #[test]
     fn on_a_slow_link_the_limits_are_the_defaults_of_the_settings() {
         let mut size = FetchSize::new(&settings());
         assert_eq!(rounds(&mut size, 128 * MIB, 2000, false), [1; 4]);
         let round = Round {
             bytes: 8 * MIB,
+            response_time: Duration::from_secs(16),
             time: Duration::from_secs(16),
             is_throttled: false,
         };

@@ -14,7 +14,7 @@ use protocol::partition_id::PartitionId;
 use runtime::event::Event;
 
 use crate::partition::Partition;
-use crate::replication::fetch_size::{FetchMemory, FetchSize};
+use crate::replication::fetch_size::{FetchMemory, FetchSize, LateBytes};
 use crate::replication::plan::Plan;
 use crate::replication::requests::Drain;
 use crate::replication::{peers, throttle};
@@ -26,6 +26,9 @@ use crate::shard::stalls::Activity;
 pub(crate) struct Fetchers {
     by_leader: RefCell<BTreeMap<i32, Rc<Fetcher>>>,
     pub(super) memory: Rc<FetchMemory>,
+    pub(super) late: RefCell<LateBytes>,
+    /// Notified when a late update has ended.
+    pub(super) late_ended: Event,
 }
 
 pub(super) struct Fetcher {
@@ -179,6 +182,11 @@ impl Fetcher {
         }
         runtime::tasks::sleep(shard.settings.replication.backoff).await;
     }
+}
+
+/// The limit for what the fetchers of a shard request beyond their base sizes, and for the late bytes of each log directory.
+pub(super) fn memory_budget(shard: &Shard) -> usize {
+    (shard.settings).per_shard(shard.settings.limits.request_memory_bytes)
 }
 
 pub(super) fn is_in_isr(shard: &Shard, id: PartitionId) -> bool {

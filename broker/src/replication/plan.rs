@@ -82,6 +82,8 @@ pub(super) struct Plan {
     in_session: BTreeSet<PartitionId>,
     /// Partitions that were removed or paused since the previous request.
     left: BTreeSet<PartitionId>,
+    /// A partition was resumed since the previous request. The leader serves those that join in the order of the request.
+    has_resumed: bool,
     /// Incremented for every move and every ticket.
     sequence: u64,
     session_id: i32,
@@ -137,6 +139,12 @@ impl Plan {
         self.partitions.len() > self.paused.len()
     }
 
+    /// The partitions that are not paused.
+    pub(super) fn fetchable(&self) -> impl Iterator<Item = PartitionId> {
+        let ids = self.partitions.keys().copied();
+        ids.filter(|id| !self.paused.contains_key(id))
+    }
+
     /// The partitions whose position the next request carries.
     pub(super) fn to_send(&self) -> impl Iterator<Item = PartitionId> {
         self.to_send.iter().copied()
@@ -188,6 +196,16 @@ impl Plan {
         }
     }
 
+    /// Resets a partition that was requested in another leader epoch. The leader may have truncated the records of those
+    /// responses since, and must check the whole log for divergence.
+    pub(super) fn reset_in_new_epoch(&mut self, id: PartitionId, leader_epoch: i32) {
+        let progress = self.partitions.get(&id);
+        let reported = progress.and_then(|progress| progress.reported);
+        if reported.is_some_and(|reported| reported.position.leader_epoch != leader_epoch) {
+            self.reset(id);
+        }
+    }
+
     /// Resets a partition whose response has skipped offsets. Until it has caught up, it gets one response at a time.
     pub(super) fn reset_at_gap(&mut self, id: PartitionId) {
         if let Some(progress) = self.partitions.get_mut(&id) {
@@ -206,6 +224,9 @@ impl Plan {
             .as_mut()
             .filter(|reported| reported.first_request <= request)
         else {
+            // The partition was reset or suspended meanwhile, but it has had its turn.
+            self.sequence += 1;
+            progress.moved_at = self.sequence;
             return;
         };
         // The position keeps the epoch of its request, so that a new epoch resets the partition.
@@ -272,7 +293,7 @@ impl Plan {
             self.partitions.contains_key(&id),
             "resumed a removed partition"
         );
-        self.paused.remove(&id);
+        self.has_resumed |= self.paused.remove(&id).is_some();
         self.to_send.insert(id);
     }
 
@@ -291,12 +312,15 @@ impl Plan {
         self.to_send.extend(due.map(|(id, _)| id));
     }
 
-    /// How long the next request may wait at the leader: not beyond the time when a paused partition is due.
+    /// How long the next request may wait at the leader: not beyond the time when a paused partition is due, unless a
+    /// further request can end the wait.
     fn wait_max(&self, configured: Duration, now: Duration) -> Duration {
+        if self.is_pipelined {
+            return configured;
+        }
         let waits = self.paused.values().map(|pause| match pause {
             // rounded up, because the request has whole milliseconds
             Pause::Until(until) => until.saturating_sub(now) + Duration::from_millis(1),
-            Pause::Suspended(_) if self.is_pipelined => configured,
             Pause::Suspended(_) => WAIT_WHILE_SUSPENDED,
         });
         waits.fold(configured, Duration::min)
@@ -313,8 +337,7 @@ impl Plan {
         }
         self.in_session.clear();
         self.left.clear();
-        let ids = self.partitions.keys().copied();
-        self.to_send = ids.filter(|id| !self.paused.contains_key(id)).collect();
+        self.to_send = self.fetchable().collect();
     }
 
     /// Builds the next request. A replica for which `describe` returns `None` is left out.
@@ -329,7 +352,7 @@ impl Plan {
         self.check_invariants();
         self.last_request += 1;
         let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_send).into_iter().collect();
-        if self.session_epoch == EPOCH_INITIAL {
+        if std::mem::take(&mut self.has_resumed) || self.session_epoch == EPOCH_INITIAL {
             self.sort_by_last_progress(&mut ids);
         }
         let wait_max = self.wait_max(settings.fetch_wait_max, now);
@@ -621,6 +644,39 @@ pub(super) mod tests {
             plan.written(id, 2, ending_at(20));
             assert_eq!(plan.changes(), 0);
         }
+    }
+
+    #[test]
+    fn the_response_to_a_request_of_another_epoch_is_ignored() {
+        let id = PartitionId::new(TOPIC, 0);
+        for accepts_pipelining in [false, true] {
+            let mut plan = Plan::default();
+            plan.add(id);
+            build(&mut plan);
+            plan.response_processed(9, accepts_pipelining);
+            build(&mut plan);
+            plan.reset_in_new_epoch(id, 3);
+            assert!(plan.accepts(id, 2));
+            plan.reset_in_new_epoch(id, 4);
+            assert!(!plan.accepts(id, 2));
+            assert_eq!(next_request(&mut plan).0, [0]);
+        }
+    }
+
+    #[test]
+    fn after_a_suspension_partitions_that_got_records_rejoin_last() {
+        let ids = [0, 1, 2].map(|index| PartitionId::new(TOPIC, index));
+        let mut plan = pipelined(ids[0]);
+        for id in ids {
+            plan.add(id);
+        }
+        build(&mut plan);
+        plan.suspend(&ids);
+        for id in ids {
+            plan.resume(id);
+        }
+        moved(&mut plan, ids[0]);
+        assert_eq!(next_request(&mut plan).0, [1, 2, 0]);
     }
 
     fn next_request(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {

@@ -5,10 +5,12 @@
 //!
 //! With pipelining a job ends before its appends are durable. A task for each partition then waits for the write, and the
 //! partition is left out only if that takes long.
+//!
+//! Each such *late* update holds memory. While those of a log directory hold too much, all its partitions are left out.
 
 use std::fmt::Display;
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
@@ -18,7 +20,7 @@ use runtime::tasks::Elapsed;
 use runtime::{clock, tasks};
 use smallvec::SmallVec;
 
-use crate::replication::fetcher::Fetcher;
+use crate::replication::fetcher::{Fetcher, memory_budget};
 use crate::replication::update::{Change, Outcome, Outcomes, Update, WriteWait, apply_all};
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -44,6 +46,8 @@ struct Job {
     ids: SmallVec<[PartitionId; 4]>,
     /// The index of the log directory that it waits for; `None` for the remote tier.
     directory: Option<usize>,
+    /// The memory that it holds.
+    bytes: usize,
     work: Pin<Box<dyn Future<Output = Outcomes>>>,
 }
 
@@ -57,8 +61,25 @@ impl Job {
         Self {
             ids: updates.iter().map(|update| update.id).collect(),
             directory,
+            bytes: updates.iter().map(Update::held_bytes).max().unwrap_or(0),
             work: Box::pin(apply_all(Rc::clone(shard), updates, wait)),
         }
+    }
+}
+
+/// The memory of a late update, which counts for its log directory until this is dropped.
+struct Late {
+    shard: Rc<Shard>,
+    directory: usize,
+    bytes: usize,
+}
+
+impl Drop for Late {
+    fn drop(&mut self) {
+        let fetchers = &self.shard.replication.fetchers;
+        let bytes_max = memory_budget(&self.shard);
+        (fetchers.late.borrow_mut()).remove(self.directory, self.bytes, bytes_max);
+        fetchers.late_ended.notify();
     }
 }
 
@@ -130,7 +151,8 @@ impl Fetcher {
     async fn finish_writing(self: Rc<Self>, shard: Rc<Shard>, update: Box<Update>) {
         let id = update.id;
         let request = update.appended_request();
-        let directory = Some(shard.disks.of(update.partition.log()));
+        let directory = shard.disks.of(update.partition.log());
+        let bytes = update.held_bytes();
         let own_shard = Rc::clone(&shard);
         let mut work = Box::pin(async move { update.complete(&own_shard).await });
         if let Ok(outcome) = tasks::timeout(wait_max(&shard), &mut work).await {
@@ -139,23 +161,74 @@ impl Fetcher {
         } else if request.is_some_and(|request| self.plan.borrow().accepts(id, request)) {
             let job = Job {
                 ids: [id].into_iter().collect(),
-                directory,
+                directory: Some(directory),
+                bytes,
                 work: Box::pin(async move { vec![(id, work.await)] }),
             };
             self.detach(&shard, job);
             self.changed.notify();
         } else {
             // The partition was reset meanwhile, so its next request does not depend on this outcome.
+            let _late = self.count_late(&shard, directory, bytes);
             drop(work.await);
         }
     }
 
     fn detach(self: &Rc<Self>, shard: &Rc<Shard>, job: Job) {
         let ticket = self.plan.borrow_mut().suspend(&job.ids);
-        tasks::spawn(Rc::clone(self).finish_detached(Rc::clone(shard), job, ticket)).detach();
+        let directory = job.directory.filter(|_| job.bytes > 0);
+        let late = directory.map(|directory| self.count_late(shard, directory, job.bytes));
+        tasks::spawn(Rc::clone(self).finish_detached(Rc::clone(shard), job, ticket, late)).detach();
     }
 
-    async fn finish_detached(self: Rc<Self>, shard: Rc<Shard>, mut job: Job, ticket: u64) {
+    /// Counts the memory of a late update. If its log directory is then full, suspends the other partitions there.
+    fn count_late(self: &Rc<Self>, shard: &Rc<Shard>, directory: usize, bytes: usize) -> Late {
+        let late = &shard.replication.fetchers.late;
+        late.borrow_mut()
+            .add(directory, bytes, memory_budget(shard));
+        if late.borrow().is_full(directory) {
+            self.suspend_directory(shard, directory);
+        }
+        Late {
+            shard: Rc::clone(shard),
+            directory,
+            bytes,
+        }
+    }
+
+    /// Detaches a job without work, which like any other ends only when its log directory is not full.
+    fn suspend_directory(self: &Rc<Self>, shard: &Rc<Shard>, directory: usize) {
+        let is_in_directory = |id: &PartitionId| {
+            let partition = self.followed(*id);
+            partition.is_some_and(|partition| shard.disks.of(partition.log()) == directory)
+        };
+        let ids: SmallVec<_> = self
+            .plan
+            .borrow()
+            .fetchable()
+            .filter(is_in_directory)
+            .collect();
+        if ids.is_empty() {
+            return;
+        }
+        let outcomes = ids.iter().map(|id| (*id, Ok(Outcome::Applied))).collect();
+        let job = Job {
+            ids,
+            directory: Some(directory),
+            bytes: 0,
+            work: Box::pin(std::future::ready(outcomes)),
+        };
+        self.detach(shard, job);
+        self.changed.notify();
+    }
+
+    async fn finish_detached(
+        self: Rc<Self>,
+        shard: Rc<Shard>,
+        job: Job,
+        ticket: u64,
+        late: Option<Late>,
+    ) {
         let cause = match job.directory {
             Some(index) => {
                 let path = shard.disks.all[index].dir.path.display();
@@ -163,8 +236,17 @@ impl Fetcher {
             }
             None => "waiting for the remote tier".to_owned(),
         };
+        let mut ended = pin!(async {
+            let outcomes = job.work.await;
+            drop(late);
+            let fetchers = &shard.replication.fetchers;
+            let is_full = |directory| fetchers.late.borrow().is_full(directory);
+            let has_capacity = || !job.directory.is_some_and(is_full);
+            fetchers.late_ended.until(has_capacity).await;
+            outcomes
+        });
         let outcomes = loop {
-            if let Ok(outcomes) = tasks::timeout(STALL_REPORT_INTERVAL, &mut job.work).await {
+            if let Ok(outcomes) = tasks::timeout(STALL_REPORT_INTERVAL, &mut ended).await {
                 break outcomes;
             }
             for id in &job.ids {
@@ -176,9 +258,6 @@ impl Fetcher {
         for (id, outcome) in outcomes {
             if self.plan.borrow().is_suspended(id, ticket) {
                 self.plan.borrow_mut().resume(id);
-                if outcome.is_err() && self.plan.borrow().is_pipelined() {
-                    self.want_drain(); // the request in flight may wait for longer than the backoff
-                }
                 self.process_outcome(&shard, id, outcome);
             }
         }

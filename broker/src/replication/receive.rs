@@ -18,7 +18,6 @@ use crate::partition::Partition;
 use crate::replication::fetch_size::{FetchSize, Grant, Round};
 use crate::replication::fetcher::{Fetcher, is_in_isr};
 use crate::replication::out_of_range::OffsetLookup;
-use crate::replication::plan::Position;
 use crate::replication::progress::Retry;
 use crate::replication::requests::Sent;
 use crate::replication::response::{
@@ -34,6 +33,8 @@ use crate::shard::Shard;
 pub(super) struct Source {
     /// The number of its request.
     pub(super) request: u64,
+    /// The size of all its records.
+    pub(super) bytes: usize,
     _round: Option<Rc<OpenRound>>,
 }
 
@@ -74,6 +75,7 @@ impl Fetcher {
         let bytes = partitions().map(records_bytes).sum();
         let source = Source {
             request: sent.number,
+            bytes,
             _round: self.measure(shard, &response, bytes, sent, in_flight),
         };
         let mut updates =
@@ -116,6 +118,7 @@ impl Fetcher {
         let may_grow = size.grows_after(bytes);
         let mut round = Round {
             bytes,
+            response_time: clock::latest().saturating_sub(sent.at),
             time: Duration::ZERO,
             is_throttled: false,
         };
@@ -157,17 +160,11 @@ impl Fetcher {
     ) -> Option<Rc<Partition>> {
         let partition = self.followed(id)?;
         let mut plan = self.plan.borrow_mut();
+        plan.reset_in_new_epoch(id, partition.leader_epoch());
         if !plan.accepts(id, sent.number) {
             if !plan.is_pipelined() && data.error_code == ErrorCode::None.code() {
                 self.needs_full_fetch.set(true);
             }
-            return None;
-        }
-        let is_of_other_epoch =
-            |continued: Position| continued.leader_epoch != partition.leader_epoch();
-        if plan.continued_position(id).is_some_and(is_of_other_epoch) {
-            // In the new epoch the leader must check the whole log for divergence, not only the reported part.
-            plan.reset(id);
             return None;
         }
         if skips_offsets(data, partition.log().end_offset()) {

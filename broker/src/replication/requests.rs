@@ -19,7 +19,7 @@ use runtime::{clock, tasks};
 
 use crate::replication::FETCHES_IN_FLIGHT_MAX;
 use crate::replication::fetch_size::FetchSize;
-use crate::replication::fetcher::{Fetcher, is_in_isr};
+use crate::replication::fetcher::{Fetcher, is_in_isr, memory_budget};
 use crate::replication::plan::{Listed, Position};
 use crate::replication::receive::denies_leadership;
 use crate::replication::throttle::{self, Reservation, Traffic};
@@ -144,7 +144,7 @@ impl Fetcher {
                 let has_work =
                     || self.was_emptied.get() || is_awaited() || self.has_request(in_flight.len());
                 let interrupted = async {
-                    self.changed.until(has_work).await;
+                    self.wait_for(has_work).await;
                     None
                 };
                 // Reports come first, because a series of large responses would otherwise delay them.
@@ -230,10 +230,9 @@ impl Fetcher {
         };
         let mut plan = self.plan.borrow_mut();
         let mut size = self.size.borrow_mut();
-        let budget = (shard.settings).per_shard(shard.settings.limits.request_memory_bytes);
         size.begin_round(
             &shard.replication.fetchers.memory,
-            budget,
+            memory_budget(shard),
             plan.is_pipelined(),
         );
         plan.request(replica, &shard.settings.replication, &size, now, describe)
@@ -262,14 +261,27 @@ impl Fetcher {
     }
 
     async fn wait_for_fetchable(&self) {
-        let due = self.plan.borrow().next_due();
-        let changed = self.changed.until(|| {
+        let has_work = || {
             let plan = self.plan.borrow();
-            plan.is_empty() || plan.has_fetchable() || plan.next_due() != due
-        });
-        match due {
-            Some(due) => drop(tasks::until(due, changed).await),
-            None => changed.await,
+            plan.is_empty() || plan.has_fetchable()
+        };
+        self.wait_for(has_work).await;
+    }
+
+    /// Waits until `has_work` holds. Meanwhile it resumes each paused partition when that is due.
+    async fn wait_for(&self, has_work: impl Fn() -> bool) {
+        while !has_work() {
+            let due = self.plan.borrow().next_due();
+            let has_changed = || has_work() || self.plan.borrow().next_due() != due;
+            let changed = self.changed.until(has_changed);
+            match due {
+                None => changed.await,
+                Some(due) => {
+                    if tasks::until(due, changed).await.is_err() {
+                        self.plan.borrow_mut().resume_due(clock::monotonic());
+                    }
+                }
+            }
         }
     }
 

@@ -15,6 +15,7 @@ use protocol::records::{
 };
 use runtime::extent::PAGE_BYTES;
 use runtime::{clock, tasks};
+use storage::journal::space::append_bytes;
 use storage::log::reading::batch_rules;
 use storage::log::{AppendError, Origin, gap};
 
@@ -44,6 +45,7 @@ pub(super) enum WriteWait {
 
 /// A successful fetch of one partition.
 pub(super) struct Fetched {
+    /// They are released once they are appended, because they keep the whole response in memory.
     pub(super) records: Bytes,
     pub(super) high_watermark: i64,
     pub(super) log_start_offset: i64,
@@ -92,6 +94,8 @@ pub(super) struct Update {
     pub(super) before: Position,
     /// The position after the append.
     after: Position,
+    /// The size of the fetched records, once they are appended.
+    appended_bytes: usize,
     pub(super) change: Change,
 }
 
@@ -134,6 +138,9 @@ pub(super) async fn apply_all(
         step_bytes += PAGE_BYTES;
         appended.push(update.append(&shard, &mut step_bytes).await);
         update.after = position(&update.partition);
+        if let Change::Append(fetched) = &mut update.change {
+            update.appended_bytes = std::mem::take(&mut fetched.records).len();
+        }
         if !update.is_in_isr() {
             update.partition.log().commit_deferred();
         }
@@ -195,6 +202,7 @@ impl Update {
             partition,
             before,
             after: before,
+            appended_bytes: 0,
             change,
         }
     }
@@ -207,9 +215,26 @@ impl Update {
         Some(fetched.source.request)
     }
 
-    /// Whether appended records are not yet as durable as the leader must be told.
+    /// The memory that it holds: its whole response until it has appended its records, and then their copy in the log.
+    pub(super) fn held_bytes(&self) -> usize {
+        let Change::Append(fetched) = &self.change else {
+            return 0;
+        };
+        if fetched.records.is_empty() {
+            self.appended_bytes
+        } else {
+            fetched.source.bytes
+        }
+    }
+
+    /// Whether [`Self::complete`] would wait for the write of appended records.
     fn is_writing(&self) -> bool {
-        self.appended_request().is_some() && written_offset(&self.partition) < self.after.end_offset
+        let log = self.partition.log();
+        let has_backpressure = || !log.store().is_due(log.store().ticket(append_bytes(0)));
+        self.appended_request().is_some()
+            && (written_offset(&self.partition) < self.after.end_offset
+                || log.has_unsynced_epochs()
+                || (log.config().is_relaxed && has_backpressure()))
     }
 
     /// Later responses may have appended more, and a truncation may have removed records.
@@ -381,7 +406,7 @@ impl Update {
                     "the disk is below millrace.disk.reserve.bytes; reduce retention, move partitions or enlarge the disk"
                 );
                 ensure!(
-                    fetched.records.is_empty() || self.after.end_offset != self.before.end_offset,
+                    self.appended_bytes == 0 || self.after.end_offset != self.before.end_offset,
                     "the leader's records have no valid batch at offset {}",
                     self.before.end_offset
                 );

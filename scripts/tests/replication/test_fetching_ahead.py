@@ -16,12 +16,13 @@ from harness import (
     wait_until,
 )
 from harness.connection import PRODUCE_VERSION
-from tests.replication.clusters import KEEP_IN_ISR
+from tests.replication.clusters import KEEP_IN_ISR, replica_sizes, wait_for_stalls
 from tests.replication.three_replicas import SETTINGS
 
 TOPIC = "t"
 # A follower fetches ahead only if its disk is slow.
 SLOW = Limits(disk=SlowVolume(latency_seconds=0.005))
+NO_STANDBY = {"millrace.sick.replica.standby.enable": "false"}
 RACK_AWARE = {"replica.selector.class": SETTINGS["replica.selector.class"]}
 
 
@@ -116,3 +117,65 @@ def test_an_idle_fetcher_sends_one_request_in_each_fetch_wait(cluster):
     per_fetcher = (fetches() - before) / len(followers)
     waits = (time.monotonic() - began) / fetch_wait_seconds
     assert 0 < per_fetcher <= waits + 3
+
+
+def test_a_throttled_partition_does_not_wait_for_the_end_of_a_replica_fetch(cluster):
+    """The fetch wait is longer than the test may take."""
+    leader, follower = cluster.add(), cluster.add(BROKER)
+    cluster.start(shards=1, settings=KEEP_IN_ISR | {"replica.fetch.wait.max.ms": 500_000})
+    cluster.admin.create_topic(
+        TOPIC, assignment=[[leader.id]], configs={"follower.replication.throttled.replicas": "*"}
+    )
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": 4 * MIB})
+    cluster.fill(TOPIC, 16 * MIB, 250 * KIB)
+    cluster.admin.reassign(TOPIC, [leader.id, follower.id])
+    cluster.admin.wait_for_isr(TOPIC, {leader.id, follower.id})
+
+
+def produce_without_followers(leader, topic, partitions, batch_bytes):
+    batch = record_batch([bytes(batch_bytes)])
+    with leader.connect() as producer:
+        assert not error_codes([producer.produce(topic, partition, batch, acks=1) for partition in partitions])
+
+
+def test_a_stopped_volume_holds_only_some_of_a_backlog_in_many_partitions(cluster):
+    partitions = 100
+    leader, follower = cluster.add(), cluster.add(BROKER, limits=SLOW)
+    # The second log directory is on the machine's disk, and gets every other partition.
+    follower.settings["log.dirs"] = f"{follower.data},{follower.data.parent}-healthy"
+    memory = {"millrace.request.memory.bytes": 8 * MIB, "socket.request.max.bytes": 8 * MIB}
+    cluster.start(shards=1, settings=KEEP_IN_ISR | NO_STANDBY | memory)
+    cluster.admin.create_topic(TOPIC, assignment=[[leader.id, follower.id]] * partitions)
+    cluster.fill(TOPIC, 1, 1)
+    stopped = {index for directory, index in replica_sizes(follower, TOPIC) if directory == str(follower.data)}
+    healthy = set(range(partitions)) - stopped
+    assert min(len(stopped), len(healthy)) >= partitions // 3
+
+    def copied(indexes):
+        ends = cluster.admin.end_offsets(TOPIC)
+        return all(ends[index] == 2 for index in indexes)
+
+    with follower.volume.stopped():
+        produce_without_followers(leader, TOPIC, stopped, 900 * KIB)
+        wait_for_stalls(follower, "replication", len(stopped))
+        appended = follower.metric("kafka_log_log_logendoffset", topic=TOPIC) - partitions
+        assert appended < len(stopped) * 2 // 3
+        produce_without_followers(leader, TOPIC, healthy, 1)
+        wait_until(lambda: copied(healthy), "the healthy directory has its records")
+    wait_until(lambda: copied(stopped), "the other directory has its records")
+
+
+def test_a_follower_fetches_while_a_relaxed_topic_waits_for_its_disk(cluster):
+    """Each batch is a response of its own, and the follower reports none that it appends beyond its tail limit."""
+    batches_count = 300
+    leader, follower = cluster.add(), cluster.add(BROKER, limits=SLOW)
+    settings = {"millrace.tail.bytes": 16 * MIB, "replica.fetch.max.bytes": 64 * KIB}
+    cluster.start(shards=1, settings=KEEP_IN_ISR | NO_STANDBY | settings)
+    cluster.admin.create_topic(TOPIC, assignment=[[leader.id, follower.id]], configs={"millrace.durability": "relaxed"})
+    produce_one_by_one(leader, 1)
+    with follower.volume.stopped():
+        produce_without_followers(leader, TOPIC, [0] * batches_count, 100 * KIB)
+        wait_for_stalls(follower, "replication", 1)
+        reported = cluster.admin.end_offsets(TOPIC)[0]
+        assert follower.metric("kafka_log_log_logendoffset", topic=TOPIC) >= reported + 2
+    wait_until(lambda: cluster.admin.end_offsets(TOPIC) == {0: 1 + batches_count}, "the follower has all records")
