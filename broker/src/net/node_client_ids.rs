@@ -5,11 +5,12 @@ use operations::auto_balance::BALANCER_CLIENT_ID;
 use crate::replication::peers::is_peer_client_id;
 
 /// The texts before and after a node id. The first is Millrace's.
-const FORMS: [(&str, &str); 6] = [
+const FORMS: [(&str, &str); 7] = [
     ("millrace-", ""),
     ("raft-client-", ""),
     ("broker-", "-txn-marker-sender"),
     ("AddPartitionsManager-client-", ""),
+    ("NetworkPartitionMetadataClient-client-", ""),
     ("Persister-client-", ""),
     ("ShareGroupDLQManager-client-", ""),
 ];
@@ -39,6 +40,7 @@ mod tests {
             "broker-2-peer-0",
             "broker-2-txn-marker-sender",
             "AddPartitionsManager-client-2",
+            "NetworkPartitionMetadataClient-client-2",
             "millrace-2",
         ] {
             assert!(is_of_node(node, false), "{node}");
