@@ -137,7 +137,13 @@ impl Replica {
         self.has_stood_by = self.fault == Some(Fault::Degraded)
             && (self.has_stood_by || directory == Directory::Standby);
         let leader = self.leader(shard, image, assignment, plan);
-        self.watch_copy(shard, assignment, leader);
+        let is_intact =
+            self.fault.is_none() && matches!(directory, Directory::Online | Directory::Standby);
+        if is_intact {
+            self.needed_batch = None;
+        } else {
+            self.watch_copy(shard, assignment, leader);
+        }
         let facts = self.facts(shard, image, assignment, directory, leader);
         let step = rules::next_step(&facts);
         if self.fault.is_some_and(Fault::needs_copy) && step == Step::Wait {
@@ -149,7 +155,7 @@ impl Replica {
         }
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
-        if self.fault.is_none() && matches!(directory, Directory::Online | Directory::Standby) {
+        if is_intact {
             let answer_of = |peer| self.recent_answer(peer, assignment, plan);
             let sick_step =
                 sickness::next_step(shard, image, (id, assignment), directory, answer_of);
