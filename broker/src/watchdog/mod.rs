@@ -42,6 +42,7 @@ const CONTROLLER_BLOCKED_AFTER: Duration = Duration::from_secs(5);
 const METADATA_DELAY_MAX: Duration = Duration::from_millis(600);
 
 pub(crate) struct Watchdog {
+    node_id: i32,
     condition: Arc<BrokerCondition>,
     dirs: LogDirs,
     controller: Option<ControlHandle>,
@@ -69,6 +70,7 @@ impl Watchdog {
             (CommitDelays::default(), quiet_period)
         };
         Self {
+            node_id: settings.node_id,
             shard_progress: vec![Progress::default(); condition.shards.len()],
             controller_progress: Progress::default(),
             directories: dirs.iter().map(directory).collect(),
@@ -88,6 +90,7 @@ impl Watchdog {
         self.pauses.record(now.saturating_sub(expected), now);
         self.check_threads();
         self.check_replacement();
+        self.check_quorum_leadership();
         let is_sample_due = now >= self.last_sample + REPORT_INTERVAL;
         if is_sample_due {
             self.last_sample = now;
@@ -152,6 +155,19 @@ impl Watchdog {
             ),
             (true, false) => tracing::info!("this broker accepts client connections again"),
             (false, false) | (true, true) => {}
+        }
+    }
+
+    /// The shards serve the controller listener, so nodes whose connections are on a blocked one get no metadata. The
+    /// controller resigns only after it has fenced its broker, which its successor would do much later.
+    fn check_quorum_leadership(&self) {
+        let liveness = &self.condition.liveness;
+        if let Some(controller) = &self.controller
+            && liveness.blocked().shard
+            && liveness.is_fenced()
+            && controller.leader() == Some(self.node_id)
+        {
+            drop(controller.resign());
         }
     }
 

@@ -52,7 +52,6 @@ def wait_for_sick_broker_problem(sick):
         long(Layout.ACTIVE_CONTROLLER, 1, "xfs"),
         long(Layout.SEPARATE_CONTROLLER, 4, "xfs"),
         long(Layout.KAFKA_CONTROLLER, 4, "ext4"),
-        long(Layout.KAFKA_BROKERS, 4, "ext4"),
     ],
 )
 def test_a_slow_disk_is_on_standby_while_the_isr_can_spare_it(new_cluster, layout, shards, file_system):
@@ -84,6 +83,20 @@ def test_a_slow_disk_is_on_standby_while_the_isr_can_spare_it(new_cluster, layou
         sick.node.volume.set_limits(FAST)
         sick.wait_until_back()
         sick.wait_for_log_line("quiet period has ended")
+
+
+@pytest.mark.long
+def test_a_slow_disk_gives_up_leadership_to_kafkas_brokers(new_cluster):
+    """They add any follower that keeps up to the ISR, whatever its directory."""
+    sick = start(new_cluster, Layout.KAFKA_BROKERS)
+    with sick.load() as load:
+        sick.node.volume.set_limits(SLOW)
+        wait_until(lambda: not sick.leads(), "Kafka's brokers lead")
+        load.wait_for_every_partition()
+        assert_holds(lambda: not sick.leads(), "the slow broker is not elected", QUIET_SECONDS + 2)
+        sick.node.volume.set_limits(FAST)
+        sick.wait_for_log_line("quiet period has ended")
+        sick.wait_until_back()
 
 
 def test_no_replica_goes_on_standby_if_all_disks_are_slow_or_the_setting_is_off(new_cluster):

@@ -5,7 +5,7 @@
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
-use std::sync::mpsc::SyncSender;
+use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub enum Event {
     },
     /// Nothing listens at the address of this broker.
     BrokerDead(BrokerIdAndEpoch),
-    /// This node is shutting down and must resign. The sender is dropped once it no longer leads.
+    /// This node must resign, because it shuts down or cannot serve the other nodes. The sender is dropped once it no longer leads.
     Resign(SyncSender<()>),
 }
 
@@ -141,6 +141,13 @@ impl ControlHandle {
             // The control thread stopped concurrently and may never poll the queue again.
             self.shared.reject_queued();
         }
+    }
+
+    /// Resigns the leadership of the quorum, unless this node is the only voter. The result disconnects when it no longer leads.
+    pub fn resign(&self) -> Receiver<()> {
+        let (done, resigned) = mpsc::sync_channel(1);
+        self.enqueue(Event::Resign(done));
+        resigned
     }
 
     /// The quorum leader, as known to the local Raft node.

@@ -107,8 +107,7 @@ impl Control {
 
     /// Resigns the leadership before shutdown, and waits for another controller to take over if there is one.
     pub(crate) fn resign(&self) {
-        let (done, resigned) = mpsc::sync_channel(1);
-        self.handle.enqueue(Event::Resign(done));
+        let resigned = self.handle.resign();
         if resigned.recv_timeout(RESIGN_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
             tracing::warn!("timed out waiting for another controller to take over");
         }
