@@ -65,7 +65,7 @@ impl Cluster<'_> {
             return Some("a broker is fenced, or no controller is active".to_owned());
         }
         let is_sick = |directory: &DirectoryCondition| {
-            directory.is_quiet() || directory.findings().delay > WELL_DELAY_MAX
+            directory.sickness().is_some() || directory.findings().delay > WELL_DELAY_MAX
         };
         let broker = self.find_broker(|condition| {
             condition.is_replaced() || condition.directories.iter().any(is_sick)

@@ -58,8 +58,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     if access == Access::Probe && is_node {
         let delay = crate::disks::write_delay(shard);
         response.write_delay_ms = i32::try_from(delay.as_millis()).unwrap_or(i32::MAX);
-        response.is_unreachable =
-            request.tests_listener && !reachability::can_reach(shard, request.replica_id).await;
+        if request.tests_listener {
+            let state = reachability::test_listener(shard, request.replica_id).await;
+            response.listener_state = state as i8;
+        }
     }
     let lookup = move |owner, id, requested| lookup(owner, id, requested, access);
     let found = query_owners(shard, queries, lookup).await;

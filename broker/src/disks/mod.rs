@@ -30,13 +30,13 @@ use protocol::types::Uuid;
 use runtime::event::Event;
 use runtime::tasks;
 use storage::log::Log;
-use storage::store::{Purpose, Store, Written};
+use storage::store::{Purpose, Store, WriteCounts};
 
 use self::hang::HangDetector;
 use self::moves::MoveState;
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
-use crate::watchdog::DirectoryCondition;
+use crate::watchdog::Writes;
 
 /// The part of the broker's memory that the producer state of all replicas may take.
 const PRODUCER_STATE_ONE_IN: u64 = 16;
@@ -50,8 +50,10 @@ pub(crate) struct Disk {
     hang: HangDetector,
     /// This shard's journal has failed or hangs.
     is_failing: Cell<bool>,
-    /// The commits that have been reported to the watchdog.
-    reported_commits: Cell<Written>,
+    /// What had been written at the last report to the watchdog.
+    reported: Cell<WriteCounts>,
+    /// What replicas have appended since then in order to join the ISR.
+    catch_up_bytes: Cell<u64>,
 }
 
 /// The log directories of a shard. A directory is identified by its index in `all`.
@@ -77,14 +79,18 @@ impl Disk {
         self.store().is_some_and(|store| store.lacks_space())
     }
 
-    fn report_commits(&self, store: &Store, condition: &DirectoryCondition) {
-        let commits = store.write_counts().of(Purpose::Journal);
-        let before = self.reported_commits.replace(commits);
-        condition.report_commits(
-            commits.writes - before.writes,
-            commits.time - before.time,
-            self.hang.waiting_time(),
-        );
+    /// Returns what was written since the last call.
+    fn take_writes(&self, store: &Store) -> Writes {
+        let now = store.write_counts();
+        let before = self.reported.replace(now);
+        let bytes = |purpose| now.of(purpose).bytes - before.of(purpose).bytes;
+        Writes {
+            commits: now.commits() - before.commits(),
+            commit_time: now.of(Purpose::Journal).time - before.of(Purpose::Journal).time,
+            oldest_commit: self.hang.waiting_time(),
+            bytes: bytes(Purpose::Journal) + bytes(Purpose::Direct),
+            catch_up_bytes: self.catch_up_bytes.take(),
+        }
     }
 
     /// Records whether this shard can write to the directory. Called every second.
@@ -118,7 +124,8 @@ impl Disks {
             store,
             hang: HangDetector::new(timeout_ms),
             is_failing: Cell::default(),
-            reported_commits: Cell::default(),
+            reported: Cell::default(),
+            catch_up_bytes: Cell::default(),
         };
         Self {
             all: stores.into_iter().map(disk).collect(),
@@ -216,6 +223,20 @@ pub(crate) fn write_fault(shard: &Shard, assignment: &PartitionImage) -> Option<
     }
 }
 
+/// Records an append of a follower outside the ISR. One on standby is there to show whether its disk is still slow.
+pub(crate) fn note_catch_up(shard: &Shard, log: &Log, bytes: usize) {
+    let image = shard.image();
+    let is_on_standby = image
+        .partition(log.id().partition_id())
+        .is_some_and(|partition| {
+            controller::is_on_standby(&image, partition, shard.settings.node_id)
+        });
+    if !is_on_standby {
+        let disk = &shard.disks.all[shard.disks.of(log)];
+        disk.catch_up_bytes.update(|sum| sum + bytes as u64);
+    }
+}
+
 /// The longest recent delay of writes to an online directory, from which a peer decides whether this broker is well.
 pub(crate) fn write_delay(shard: &Shard) -> Duration {
     let online = shard.disks.online();
@@ -264,7 +285,7 @@ pub(crate) fn check_all(shard: &Shard) {
             }
         }
         if !disk.dir.is_offline() {
-            disk.report_commits(store, &shard.condition.directories[dir_index]);
+            shard.condition.directories[dir_index].report_writes(disk.take_writes(store));
             store.on_second_elapsed();
         } else if !store.is_failed() {
             store.abandon();

@@ -61,6 +61,7 @@ fn slow_directories(shard: &Shard) -> Vec<SlowDirectory> {
         Some(SlowDirectory {
             directory: disk.dir.path.display().to_string(),
             cause: cause.description().to_owned(),
+            is_unreachable: cause == Cause::Unreachable,
             delay_ms: (cause != Cause::Unreachable).then_some(delay_ms),
             is_sick: findings.sickness.is_some(),
         })

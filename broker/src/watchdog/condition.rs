@@ -9,6 +9,8 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use host::liveness::Liveness;
 use runtime::timeline::nanos;
 
+use super::delays::Writes;
+
 const FOLLOWER_SLOTS: usize = 251;
 
 /// Why the replicas of a broker delay their partitions.
@@ -143,26 +145,34 @@ pub(crate) struct DirectoryCondition {
     commits: AtomicU64,
     commit_nanos: AtomicU64,
     oldest_commit_nanos: AtomicU64,
+    written_bytes: AtomicU64,
+    catch_up_bytes: AtomicU64,
     /// A sickness that a shard has confirmed, until the findings show it.
     confirmed: ArcSwapOption<Cause>,
     findings: ArcSwap<Findings>,
 }
 
 impl DirectoryCondition {
-    /// Records the commits that a shard has completed since its last report, with the sum of their latencies, and for how
-    /// long its oldest one has been in flight.
-    pub(crate) fn report_commits(&self, count: u64, time: Duration, oldest: Duration) {
-        self.commits.fetch_add(count, Relaxed);
-        self.commit_nanos.fetch_add(nanos(time), Relaxed);
-        self.oldest_commit_nanos.fetch_max(nanos(oldest), Relaxed);
+    /// Adds the writes of one shard since its last report.
+    pub(crate) fn report_writes(&self, writes: Writes) {
+        self.commits.fetch_add(writes.commits, Relaxed);
+        self.commit_nanos
+            .fetch_add(nanos(writes.commit_time), Relaxed);
+        self.oldest_commit_nanos
+            .fetch_max(nanos(writes.oldest_commit), Relaxed);
+        self.written_bytes.fetch_add(writes.bytes, Relaxed);
+        self.catch_up_bytes
+            .fetch_add(writes.catch_up_bytes, Relaxed);
     }
 
-    /// The mean latency of the reported commits, or the age of one in flight if that is more. It is zero without commits.
-    pub(super) fn take_commit_delay(&self) -> Duration {
-        let count = self.commits.swap(0, Relaxed);
-        let mean = self.commit_nanos.swap(0, Relaxed).checked_div(count);
-        let oldest = self.oldest_commit_nanos.swap(0, Relaxed);
-        Duration::from_nanos(oldest.max(mean.unwrap_or(0)))
+    pub(super) fn take_writes(&self) -> Writes {
+        Writes {
+            commits: self.commits.swap(0, Relaxed),
+            commit_time: Duration::from_nanos(self.commit_nanos.swap(0, Relaxed)),
+            oldest_commit: Duration::from_nanos(self.oldest_commit_nanos.swap(0, Relaxed)),
+            bytes: self.written_bytes.swap(0, Relaxed),
+            catch_up_bytes: self.catch_up_bytes.swap(0, Relaxed),
+        }
     }
 
     /// Records that a replica has a symptom while its peers are well. That begins or extends the quiet period.
@@ -176,16 +186,16 @@ impl DirectoryCondition {
         self.confirmed.load().as_deref().copied()
     }
 
-    /// Whether a quiet period lasts, or begins with the watchdog's next check.
-    pub(crate) fn is_quiet(&self) -> bool {
-        self.confirmed().is_some() || self.findings().sickness.is_some()
+    /// The cause for which a quiet period lasts, or begins with the watchdog's next check.
+    pub(crate) fn sickness(&self) -> Option<Cause> {
+        self.confirmed().or_else(|| self.findings().sickness)
     }
 
     pub(crate) fn findings(&self) -> Findings {
         **self.findings.load()
     }
 
-    /// The confirmation is cleared last, so that [`Self::is_quiet`] stays true in between.
+    /// The confirmation is cleared last, so that [`Self::sickness`] has no gap.
     pub(super) fn publish(&self, findings: Findings, has_confirmation: bool) {
         if self.findings() != findings {
             self.findings.store(Arc::new(findings));

@@ -1,7 +1,7 @@
 //! When slow commits and pauses of the process are a symptom. Pure.
 //!
-//! The scheduler keeps the queue of a saturated disk short, so its commits stay far below the threshold however many
-//! appends wait.
+//! The scheduler keeps the queue of a saturated disk short, so its commits usually stay far below the threshold. Where they
+//! do not, those of the peers are as slow, unless this broker alone catches up.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,6 +20,31 @@ const PAUSES_MIN: usize = 3;
 const PAUSES_WINDOW: Duration = Duration::from_secs(20);
 /// This makes a tenth of that window count as [`DELAY_MIN`].
 const LOST_TIME_PER_DELAY: u32 = 10;
+
+/// What was written to a log directory in about a second.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Writes {
+    pub(crate) commits: u64,
+    /// The sum of their latencies.
+    pub(crate) commit_time: Duration,
+    /// For how long the oldest commit that is still in flight has been.
+    pub(crate) oldest_commit: Duration,
+    /// Of commits and direct writes.
+    pub(crate) bytes: u64,
+    /// What replicas have appended in order to join the ISR.
+    pub(crate) catch_up_bytes: u64,
+}
+
+impl Writes {
+    /// Zero says nothing about the disk. A catch-up takes all that the disk can do, so then only a hang counts.
+    pub(super) fn delay(self) -> Duration {
+        let is_catching_up = 2 * self.catch_up_bytes > self.bytes;
+        let commits = u32::try_from(self.commits).unwrap_or(u32::MAX);
+        let mean = self.commit_time.checked_div(commits);
+        let mean = mean.filter(|_| !is_catching_up).unwrap_or_default();
+        mean.max(self.oldest_commit)
+    }
+}
 
 /// The latencies of the commits to one log directory, with one sample for each second.
 #[derive(Debug, Default)]
@@ -112,6 +137,22 @@ mod tests {
         assert_eq!(commit_symptom(&[300, 0, 0, 300, 0, 300, 0, 300]), Some(300));
         assert_eq!(commit_symptom(&[1, 1, 1000, 2000, 3000, 1]), None);
         assert_eq!(commit_symptom(&[150; 60]), None);
+    }
+
+    #[test]
+    fn only_a_hang_counts_while_most_bytes_are_those_of_a_catch_up() {
+        let delay_ms = |catch_up_bytes, oldest_ms| {
+            let writes = Writes {
+                commits: 2,
+                commit_time: Duration::from_millis(600),
+                oldest_commit: Duration::from_millis(oldest_ms),
+                bytes: 1000,
+                catch_up_bytes,
+            };
+            writes.delay().as_millis()
+        };
+        let delays = [delay_ms(400, 0), delay_ms(600, 0), delay_ms(600, 2000)];
+        assert_eq!(delays, [300, 0, 2000]);
     }
 
     #[test]

@@ -27,6 +27,7 @@ use host::log_dir::LogDirs;
 use quorum::ControlHandle;
 
 pub(crate) use self::condition::{BrokerCondition, Cause, DirectoryCondition, Symptom};
+pub(crate) use self::delays::Writes;
 use self::delays::{CommitDelays, Pauses};
 use self::progress::Progress;
 use self::quiet_period::QuietPeriod;
@@ -175,7 +176,7 @@ impl Watchdog {
         let (commits, quiet_period) = &mut self.directories[index];
         let shared = &self.condition.directories[index];
         if is_sample_due {
-            commits.record(shared.take_commit_delay(), now);
+            commits.record(shared.take_writes().delay(), now);
         }
         let slow_disk = commits.symptom(now).map(|delay| Symptom {
             cause: Cause::SlowDisk,
@@ -201,11 +202,11 @@ impl Watchdog {
             (None, Some(cause)) => tracing::warn!(
                 %directory,
                 quiet_period_seconds = quiet_period.length().as_secs(),
-                "this broker is sick while its peers are well, so replicas that the ISR can spare go on standby: {}",
+                "this broker is sick while its peers are well: {}",
                 cause.description()
             ),
             (Some(_), None) => {
-                tracing::info!(%directory, "quiet period has ended, so the replicas return from standby")
+                tracing::info!(%directory, "quiet period has ended, so this broker counts as well again")
             }
             (None, None) | (Some(_), Some(_)) => {}
         }

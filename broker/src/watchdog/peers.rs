@@ -3,6 +3,8 @@
 //! A peer's metadata may be older than this broker's, so its list of brokers alone proves nothing. A higher leader epoch
 //! does, and no epoch rises without a quorum. Leaders therefore keep serving while there is none.
 
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -19,28 +21,47 @@ use crate::shard::Shard;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Heartbeats count as failing when one is overdue by this time.
 const HEARTBEAT_OVERDUE_BY: Duration = Duration::from_secs(1);
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// It includes the authentication.
+const TIMEOUT: Duration = Duration::from_secs(5);
 const PEERS_PER_ROUND: usize = 3;
+
+/// What a peer says about this broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum View {
+    Unfenced,
+    Fenced,
+    /// It lists this broker as fenced, but has no higher leader epoch to prove that.
+    Unproved,
+}
+
+#[derive(Default)]
+struct Inquiry {
+    /// The peers to which a request is in flight.
+    asked: RefCell<BTreeSet<i32>>,
+    /// The peer that has given the proof. Only it can withdraw that, because others may be cut off too.
+    witness: Cell<Option<i32>>,
+}
 
 /// Runs on one shard until it stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
-    let liveness = &shard.condition.liveness;
-    let mut asked_before = 0;
-    while !shard.stop.is_requested() {
+    let inquiry = Rc::new(Inquiry::default());
+    for round in 0.. {
         tasks::sleep(INTERVAL).await;
+        if shard.stop.is_requested() {
+            return;
+        }
         if !is_cut_off(&shard) {
+            inquiry.witness.set(None);
             continue;
         }
-        let peers = next_peers(&shard, asked_before);
-        asked_before += peers.len();
-        let own_shard = Rc::clone(&shard);
-        let ask = move |peer| ask(Rc::clone(&own_shard), peer);
-        let responses = tasks::for_each(peers, PEERS_PER_ROUND, ask).await;
-        if responses.contains(&Some(false))
-            && !responses.contains(&Some(true))
-            && is_cut_off(&shard)
-        {
-            liveness.set_fenced(false);
+        let peers = match inquiry.witness.get() {
+            Some(witness) => vec![witness],
+            None => in_turn(possible_witnesses(&shard), round),
+        };
+        for peer in peers {
+            if inquiry.asked.borrow_mut().insert(peer) {
+                tasks::spawn(ask(Rc::clone(&shard), Rc::clone(&inquiry), peer)).detach();
+            }
         }
     }
 }
@@ -51,29 +72,50 @@ fn is_cut_off(shard: &Shard) -> bool {
         && shard.image().is_active(shard.settings.node_id)
 }
 
-/// All brokers are asked in turn.
-pub(super) fn next_peers(shard: &Shard, asked_before: usize) -> Vec<i32> {
-    let image = shard.image();
-    let ids = image.brokers.keys().copied();
-    let mut peers = Vec::from_iter(ids.filter(|id| *id != shard.settings.node_id));
-    let first = asked_before.checked_rem(peers.len());
+/// The in-sync followers of this broker, or all other brokers if it has none.
+fn possible_witnesses(shard: &Shard) -> BTreeSet<i32> {
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    let led = partitions.filter(|partition| partition.leader == node_id);
+    let mut peers = BTreeSet::new();
+    peers.extend(led.flat_map(|partition| &partition.isr));
+    if peers.len() <= 1 {
+        peers.extend(image.brokers.keys());
+    }
+    peers.remove(&node_id);
+    peers
+}
+
+/// A few of the peers, and others in the next round.
+pub(super) fn in_turn(peers: BTreeSet<i32>, round: usize) -> Vec<i32> {
+    let mut peers = Vec::from_iter(peers);
+    let first = (round * PEERS_PER_ROUND).checked_rem(peers.len());
     peers.rotate_left(first.unwrap_or(0));
     peers.truncate(PEERS_PER_ROUND);
     peers
 }
 
-/// Returns whether the peer has proved that this broker is fenced, or `None` if it has not responded. A proof is recorded at
-/// once, because another peer may take the whole timeout.
-async fn ask(shard: Rc<Shard>, peer: i32) -> Option<bool> {
-    let responded = tasks::timeout(TIMEOUT, Box::pin(has_proof(&shard, peer))).await;
-    let is_fenced = responded.ok()?.ok()?;
-    if is_fenced && is_cut_off(&shard) {
-        shard.condition.liveness.set_fenced(true);
+async fn ask(shard: Rc<Shard>, inquiry: Rc<Inquiry>, peer: i32) {
+    let view = tasks::timeout(TIMEOUT, Box::pin(view_of(&shard, peer))).await;
+    inquiry.asked.borrow_mut().remove(&peer);
+    if !is_cut_off(&shard) {
+        return;
     }
-    Some(is_fenced)
+    let may_withdraw = inquiry.witness.get().is_none_or(|witness| witness == peer);
+    match view {
+        Ok(Ok(View::Fenced)) => {
+            inquiry.witness.set(Some(peer));
+            shard.condition.liveness.set_fenced(true);
+        }
+        Ok(Ok(View::Unfenced)) if may_withdraw => {
+            inquiry.witness.set(None);
+            shard.condition.liveness.set_fenced(false);
+        }
+        Ok(Ok(View::Unfenced | View::Unproved) | Err(_)) | Err(_) => {}
+    }
 }
 
-async fn has_proof(shard: &Shard, peer: i32) -> Result<bool, PeerError> {
+async fn view_of(shard: &Shard, peer: i32) -> Result<View, PeerError> {
     let node_id = shard.settings.node_id;
     let mut connection = peers::connect(shard, peer, "probe").await?;
     let without_topics = MetadataRequest {
@@ -82,19 +124,26 @@ async fn has_proof(shard: &Shard, peer: i32) -> Result<bool, PeerError> {
     };
     let unfenced = connection.call(&without_topics).await?.brokers;
     if unfenced.iter().any(|broker| broker.node_id == node_id) {
-        return Ok(false);
+        return Ok(View::Unfenced);
     }
-    let Some(topic) = led_partition(&shard.image(), node_id, peer) else {
-        return Ok(leads_nothing(&shard.image(), node_id));
+    let led = led_partition(&shard.image(), node_id, peer);
+    let is_proved = if let Some(topic) = led {
+        let request = OffsetForLeaderEpochRequest {
+            replica_id: node_id,
+            topics: vec![topic],
+            tests_listener: false,
+        };
+        let topics = connection.call(&request).await?.topics;
+        let mut results = topics.iter().flat_map(|topic| &topic.partitions);
+        results.any(|result| result.error_code == ErrorCode::FencedLeaderEpoch.code())
+    } else {
+        leads_nothing(&shard.image(), node_id)
     };
-    let request = OffsetForLeaderEpochRequest {
-        replica_id: node_id,
-        topics: vec![topic],
-        tests_listener: false,
-    };
-    let topics = connection.call(&request).await?.topics;
-    let mut results = topics.iter().flat_map(|topic| &topic.partitions);
-    Ok(results.any(|result| result.error_code == ErrorCode::FencedLeaderEpoch.code()))
+    Ok(if is_proved {
+        View::Fenced
+    } else {
+        View::Unproved
+    })
 }
 
 /// A partition that this broker leads, and of which the peer has an in-sync replica.

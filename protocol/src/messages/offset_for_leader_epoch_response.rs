@@ -8,7 +8,7 @@ pub struct OffsetForLeaderEpochResponse {
     pub throttle_time_ms: i32,
     pub topics: Vec<OffsetForLeaderTopicResult>,
     pub write_delay_ms: i32,
-    pub is_unreachable: bool,
+    pub listener_state: i8,
 }
 
 impl Message for OffsetForLeaderEpochResponse {
@@ -28,7 +28,7 @@ impl Message for OffsetForLeaderEpochResponse {
             reader.tagged_fields(|reader, tag| {
                 match tag {
                     10000 => message.write_delay_ms = reader.i32()?,
-                    10001 => message.is_unreachable = reader.bool()?,
+                    10001 => message.listener_state = reader.i8()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -49,8 +49,8 @@ impl Message for OffsetForLeaderEpochResponse {
             if self.write_delay_ms != 0 {
                 tags.field(10000, |writer| writer.i32(self.write_delay_ms));
             }
-            if self.is_unreachable {
-                tags.field(10001, |writer| writer.bool(self.is_unreachable));
+            if self.listener_state != 0 {
+                tags.field(10001, |writer| writer.i8(self.listener_state));
             }
             tags.finish();
         }

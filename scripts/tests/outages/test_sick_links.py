@@ -4,10 +4,11 @@ import contextlib
 
 import pytest
 
-from harness import KIB, Admin, network, wait_until
+from harness import BROKER, CONTROLLER, KIB, Admin, network, wait_until
 from harness.sick_broker import TOPIC, Layout, SickBroker
 from harness.waiting import assert_holds
 from tests.migration.mixed_cluster import MixedCluster
+from tests.operations.health_cluster import status
 
 # Less than the 30 s after which a request between nodes times out. The kernel needs 4 s, however busy the machine is.
 DEAD_CONNECTION_SECONDS = 25
@@ -55,6 +56,44 @@ def test_a_broker_without_its_controller_sends_its_clients_away(new_cluster, lay
         sick.wait_until_back()
         sick.cluster.admin.elect_leader(TOPIC)
         wait_until(sick.leads, "the broker leads again")
+
+
+@pytest.mark.isolated
+@pytest.mark.long
+def test_a_replaced_broker_keeps_refusing_clients_although_most_peers_cannot_prove_it(cluster):
+    controller = cluster.add(CONTROLLER)
+    *others, node = (cluster.add(BROKER) for _ in range(7))
+    links = network.Network(member.id for member in cluster.nodes)
+    for member in cluster.nodes:
+        member.host = network.address_of(member.id)
+        member.prefix = network.enter(member.id)
+    cluster.start(shards=1, settings=SHORT_SESSION)
+    cluster.admin.create_topic(TOPIC, assignment=[[node.id, others[0].id, others[1].id]])
+    wait_until(lambda: node.log_lines("became leader"), "the broker leads")
+
+    links.cut([(node.id, controller.id), (controller.id, node.id)])
+    wait_until(lambda: node.log_lines("refuses client connections"), "the broker refuses clients")
+    assert_holds(lambda: not node.log_lines("accepts client connections"), "it goes on refusing", SHORT_SESSION_SECONDS)
+    links.heal()
+    node.wait_until_ready()
+
+
+@pytest.mark.isolated
+@pytest.mark.long
+def test_an_unreachable_broker_that_the_isr_needs_follows_and_is_not_elected(cluster):
+    sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER, has_network=True)
+    sick.start(settings={"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1})
+    remaining, stopped = sick.peers
+    with sick.load() as load:
+        stopped.stop()
+        sick.network.block([(remaining.id, sick.node.id, sick.node.port)])
+        wait_until(lambda: not sick.leads(), "the broker hands over")
+        load.wait_for_every_partition()
+        assert_holds(lambda: not sick.leads() and sick.are_isrs(remaining, sick.node), "it only follows", 20)
+        problems = status(remaining.address).of("problem")
+        assert "under_min_isr" not in {problem["name"] for problem in problems}
+        sick.network.heal()
+        stopped.start()
 
 
 def test_leaders_keep_serving_without_a_quorum(cluster):

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 import error_lines
-from harness import SlowVolume, VerifiedLoad, wait_until
+from harness import MIB, SlowVolume, VerifiedLoad, wait_until
 from harness.random_pauses import random_pauses
 from harness.sick_broker import RECORDS_PER_SECOND, TOPIC, Layout, SickBroker
 from harness.stopped_thread import stopped_thread
@@ -97,6 +97,17 @@ def test_a_slow_disk_gives_up_leadership_to_kafkas_brokers(new_cluster):
         sick.node.volume.set_limits(FAST)
         sick.wait_for_log_line("quiet period has ended")
         sick.wait_until_back()
+
+
+@pytest.mark.long
+def test_a_broker_that_saturates_its_disk_to_catch_up_is_not_sick(new_cluster):
+    sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, file_system="xfs", settings={})
+    sick.node.stop()
+    sick.cluster.fill(TOPIC, 16 * MIB)
+    sick.node.volume.set_limits(SlowVolume(bytes_per_second=5 * MIB))
+    sick.node.spawn()
+    sick.wait_until_back()
+    assert not sick.node.log_lines("is sick")
 
 
 def test_no_replica_goes_on_standby_if_all_disks_are_slow_or_the_setting_is_off(new_cluster):

@@ -43,6 +43,8 @@ pub struct SlowDirectory {
     pub delay_ms: Option<u64>,
     /// Whether the other replicas were well meanwhile. It stays set until the quiet period ends.
     pub is_sick: bool,
+    /// Whether the cause is that followers cannot reach the broker. Its replicas then follow as fast as ever.
+    pub is_unreachable: bool,
 }
 
 /// The partitions that the broker leads, and that clients cannot read or write for one reason.

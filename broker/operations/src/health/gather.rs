@@ -118,7 +118,7 @@ fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     if purpose == Purpose::SafetyCheck {
         evidence.details = details::describe(cluster, &brokers_with_offline_isr_members(&evidence));
     }
-    mark_corrupt_replicas(&mut evidence);
+    mark_writable_replicas(&mut evidence);
     Ok(evidence)
 }
 
@@ -134,7 +134,9 @@ fn brokers_with_offline_isr_members(evidence: &Evidence) -> BTreeSet<i32> {
     &brokers & &serving_brokers(evidence)
 }
 
-fn mark_corrupt_replicas(evidence: &mut Evidence) {
+/// Finds the replicas that `Metadata` lists as offline, but that accept writes: corrupt ones, and those on standby
+/// because followers cannot reach their broker.
+fn mark_writable_replicas(evidence: &mut Evidence) {
     for (broker, details) in &evidence.details {
         let Some(status) = &details.status else {
             continue;
@@ -145,7 +147,14 @@ fn mark_corrupt_replicas(evidence: &mut Evidence) {
         {
             continue;
         }
+        let mut slow_directories = status.health.slow_directories.iter();
+        let is_unreachable = slow_directories.any(|directory| directory.is_unreachable);
         for topic in &mut evidence.topics {
+            if is_unreachable {
+                for offline in &mut topic.offline_replicas {
+                    offline.retain(|id| id != broker);
+                }
+            }
             let indexes = status.health.corrupt_replicas.get(&*topic.image.name);
             let replicas = indexes.into_iter().flatten().map(|index| (*index, *broker));
             topic.corrupt_replicas.extend(replicas);

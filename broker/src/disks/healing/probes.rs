@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use metadata::image::PartitionImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
@@ -14,6 +15,7 @@ use storage::log::LogId;
 
 use crate::replication::peers;
 use crate::shard::Shard;
+use crate::watchdog::reachability::ListenerState;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// For how long a response shows that the peer is alive.
@@ -31,6 +33,7 @@ pub(super) struct Answer {
     pub(super) is_corrupt: bool,
     /// The recent delay of its writes. Apache Kafka and earlier releases report none.
     pub(super) delay: Duration,
+    pub(super) own_listener: ListenerState,
 }
 
 /// A request to another in-sync replica of a partition.
@@ -39,9 +42,20 @@ pub(super) struct Probe {
     pub(super) peer: i32,
     pub(super) is_leader: bool,
     pub(super) leader_epoch: i32,
+    /// The peer is to connect to this broker before it responds.
+    pub(super) tests_listener: bool,
 }
 
 impl Probe {
+    pub(super) fn new(peer: i32, assignment: &PartitionImage) -> Self {
+        Self {
+            peer,
+            is_leader: peer == assignment.leader,
+            leader_epoch: assignment.leader_epoch,
+            tests_listener: false,
+        }
+    }
+
     /// The response of a replica whose log is open.
     fn expected(self) -> ErrorCode {
         if self.is_leader {
@@ -89,6 +103,7 @@ async fn send(shard: Rc<Shard>, peer: i32, probes: Vec<(LogId, Probe)>) {
                 probe: *probe,
                 at: clock::monotonic(),
                 is_corrupt,
+                own_listener: ListenerState::from_code(response.listener_state),
                 delay: Duration::from_millis(response.write_delay_ms.unsigned_abs().into()),
             });
             shard.healing.wake();
@@ -127,6 +142,6 @@ fn request(replica_id: i32, probes: &[(LogId, Probe)]) -> OffsetForLeaderEpochRe
     OffsetForLeaderEpochRequest {
         replica_id,
         topics,
-        tests_listener: false,
+        tests_listener: probes.iter().any(|(_, probe)| probe.tests_listener),
     }
 }

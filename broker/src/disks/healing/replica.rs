@@ -156,7 +156,7 @@ impl Replica {
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
         if is_intact {
-            let answer_of = |peer| self.recent_answer(peer, assignment, plan);
+            let answer_of = |probe| self.recent_answer(probe, plan);
             let sick_step =
                 sickness::next_step(shard, image, (id, assignment), directory, answer_of);
             if sick_step != sick_rules::Step::Serve {
@@ -359,8 +359,10 @@ impl Replica {
                 successor(image, assignment, node_id)
             };
             let has_successor = self.fault.is_some()
-                && successor
-                    .is_some_and(|peer| self.recent_answer(peer, assignment, plan).is_some())
+                && successor.is_some_and(|peer| {
+                    self.recent_answer(Probe::new(peer, assignment), plan)
+                        .is_some()
+                })
                 && !self.source(shard, assignment).is_no_better();
             return Leader::Local { has_successor };
         }
@@ -373,7 +375,7 @@ impl Replica {
             || self.delays_commits(shard, image, assignment))
             && image.is_replica_online(assignment, assignment.leader)
             && self
-                .recent_answer(assignment.leader, assignment, plan)
+                .recent_answer(Probe::new(assignment.leader, assignment), plan)
                 .is_some()
             && !self.is_peer_corrupt_too(assignment);
         Leader::Remote { is_usable }
@@ -436,17 +438,7 @@ impl Replica {
     }
 
     /// The response of a peer, if it has just responded in this leader epoch. If not, it is asked.
-    fn recent_answer(
-        &self,
-        peer: i32,
-        assignment: &PartitionImage,
-        plan: &mut Plan,
-    ) -> Option<Answer> {
-        let probe = Probe {
-            peer,
-            is_leader: peer == assignment.leader,
-            leader_epoch: assignment.leader_epoch,
-        };
+    fn recent_answer(&self, probe: Probe, plan: &mut Plan) -> Option<Answer> {
         let is_valid = |answer: &Answer| {
             answer.probe == probe && clock::monotonic() < answer.at + probes::VALID_FOR
         };

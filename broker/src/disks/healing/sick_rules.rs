@@ -5,17 +5,17 @@
 
 use std::time::Duration;
 
+use crate::watchdog::reachability::ListenerState;
 use crate::watchdog::{Cause, Symptom};
 
 /// A peer is well if the delay of this replica is at least this multiple of its own.
 const WELL_FACTOR: u32 = 5;
-/// Longer than the followers need to replace a dead connection.
-const UNREACHABLE_AFTER_MAX: Duration = Duration::from_secs(7);
+const UNREACHABLE_AFTER_MAX: Duration = Duration::from_secs(5);
 
 /// For how long no follower must have fetched. The leader has to act before it removes them from the ISR for their lag.
 pub(super) fn unreachable_after(lag_max: Duration, fetch_wait_max: Duration) -> Duration {
     UNREACHABLE_AFTER_MAX
-        .min(lag_max / 2)
+        .min(lag_max / 3)
         .max(2 * fetch_wait_max)
 }
 
@@ -23,17 +23,25 @@ pub(super) fn is_well(peer_delay: Duration, own: Symptom) -> bool {
     peer_delay.saturating_mul(WELL_FACTOR) <= own.delay
 }
 
+/// Whether the silence of the in-sync followers is the leader's fault, given their attempts to connect to it. A single
+/// follower that makes none may be silent because of its own disk.
+pub(super) fn is_unreachable(attempts: &[ListenerState]) -> bool {
+    !attempts.contains(&ListenerState::Reachable)
+        && (attempts.contains(&ListenerState::Unreachable) || attempts.len() > 1)
+}
+
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Facts {
     pub(super) symptom: Option<Cause>,
-    /// The ISR has other members, and all of them have just responded and are well.
-    pub(super) are_peers_well: bool,
+    /// The other members of the ISR have just responded, and shown that the fault is this replica's alone.
+    pub(super) is_confirmed: bool,
     /// The ISR is large enough without this replica.
     pub(super) can_be_spared: bool,
     pub(super) is_on_standby: bool,
-    /// The quiet period of its log directory lasts.
-    pub(super) is_quiet: bool,
+    pub(super) has_leader: bool,
+    /// The cause for which the quiet period of its log directory lasts.
+    pub(super) sickness: Option<Cause>,
     /// `millrace.sick.replica.standby.enable`, at a `metadata.version` with directory assignments.
     pub(super) is_enabled: bool,
 }
@@ -49,7 +57,10 @@ pub(super) enum Step {
 
 pub(super) fn next_step(facts: Facts) -> Step {
     if facts.is_on_standby {
-        let stays = facts.is_enabled && facts.is_quiet && facts.can_be_spared;
+        // An unreachable replica joins an ISR that needs it without leaving standby, or it would be elected again.
+        let may_stay =
+            |cause| facts.can_be_spared || (cause == Cause::Unreachable && facts.has_leader);
+        let stays = facts.is_enabled && facts.sickness.is_some_and(may_stay);
         return if stays { Step::Wait } else { Step::Serve };
     }
     let Some(cause) = facts.symptom else {
@@ -57,7 +68,7 @@ pub(super) fn next_step(facts: Facts) -> Step {
     };
     // A leader that no follower reaches commits nothing, and it can still follow.
     let is_harmless = facts.can_be_spared || cause == Cause::Unreachable;
-    if facts.is_enabled && facts.are_peers_well && is_harmless {
+    if facts.is_enabled && facts.is_confirmed && is_harmless {
         Step::StandBy
     } else {
         Step::Wait
@@ -70,10 +81,11 @@ mod tests {
 
     const SLOW: Facts = Facts {
         symptom: Some(Cause::SlowDisk),
-        are_peers_well: true,
+        is_confirmed: true,
         can_be_spared: true,
         is_on_standby: false,
-        is_quiet: true,
+        has_leader: true,
+        sickness: Some(Cause::SlowDisk),
         is_enabled: true,
     };
 
@@ -86,7 +98,7 @@ mod tests {
     #[test]
     fn a_replica_goes_on_standby_only_if_that_does_no_harm() {
         assert_eq!(next_step(SLOW), Step::StandBy);
-        assert_eq!(step_with(SLOW, |it| it.are_peers_well = false), Step::Wait);
+        assert_eq!(step_with(SLOW, |it| it.is_confirmed = false), Step::Wait);
         assert_eq!(step_with(SLOW, |it| it.can_be_spared = false), Step::Wait);
         assert_eq!(step_with(SLOW, |it| it.is_enabled = false), Step::Wait);
         assert_eq!(step_with(SLOW, |it| it.symptom = None), Step::Serve);
@@ -100,10 +112,7 @@ mod tests {
             ..SLOW
         };
         assert_eq!(next_step(needed), Step::StandBy);
-        assert_eq!(
-            step_with(needed, |it| it.are_peers_well = false),
-            Step::Wait
-        );
+        assert_eq!(step_with(needed, |it| it.is_confirmed = false), Step::Wait);
     }
 
     #[test]
@@ -113,9 +122,28 @@ mod tests {
             ..SLOW
         };
         assert_eq!(step_with(out, |it| it.symptom = None), Step::Wait);
-        assert_eq!(step_with(out, |it| it.is_quiet = false), Step::Serve);
+        assert_eq!(step_with(out, |it| it.sickness = None), Step::Serve);
         assert_eq!(step_with(out, |it| it.can_be_spared = false), Step::Serve);
         assert_eq!(step_with(out, |it| it.is_enabled = false), Step::Serve);
+    }
+
+    #[test]
+    fn an_unreachable_replica_stays_on_standby_in_an_isr_that_needs_it_while_another_leads() {
+        let needed = Facts {
+            is_on_standby: true,
+            can_be_spared: false,
+            sickness: Some(Cause::Unreachable),
+            ..SLOW
+        };
+        assert_eq!(next_step(needed), Step::Wait);
+        assert_eq!(step_with(needed, |it| it.has_leader = false), Step::Serve);
+    }
+
+    #[test]
+    fn a_leader_is_unreachable_if_a_follower_fails_to_connect_or_several_are_silent() {
+        use ListenerState::{Reachable, Unreachable, Untested};
+        assert!(is_unreachable(&[Unreachable]) && is_unreachable(&[Untested, Untested]));
+        assert!(!is_unreachable(&[Untested]) && !is_unreachable(&[Unreachable, Reachable]));
     }
 
     #[test]

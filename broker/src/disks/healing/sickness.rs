@@ -1,10 +1,10 @@
 //! Gathers the facts about a replica that may be sick for `sick_rules`. Shell.
 
-use metadata::image::{ClusterImage, PartitionImage};
+use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
 
-use super::probes::Answer;
+use super::probes::{Answer, Probe};
 use super::rules::Directory;
 use super::sick_rules::{self, Facts, Step};
 use crate::partition::Partition;
@@ -38,7 +38,7 @@ pub(super) fn next_step(
     image: &ClusterImage,
     (id, assignment): (PartitionId, &PartitionImage),
     directory: Directory,
-    mut answer_of: impl FnMut(i32) -> Option<Answer>,
+    mut answer_of: impl FnMut(Probe) -> Option<Answer>,
 ) -> Step {
     let Some((partition, topic)) = shard.partitions.get(id).zip(image.topic_by_id(id.topic_id))
     else {
@@ -48,17 +48,25 @@ pub(super) fn next_step(
     let condition = directory_condition(shard, &partition);
     let is_on_standby = directory == Directory::Standby;
     let symptom = symptom(shard, &partition);
-    let mut are_peers_well = false;
+    let mut is_confirmed = false;
     if let Some(symptom) = symptom.filter(|_| !is_on_standby) {
         let peers = assignment.isr.iter().filter(|peer| **peer != node_id);
-        let answers = Vec::from_iter(peers.map(|peer| answer_of(*peer)));
+        let tests_listener = symptom.cause == Cause::Unreachable;
+        let probe = |peer: &i32| Probe {
+            tests_listener,
+            ..Probe::new(*peer, assignment)
+        };
+        let answers = Vec::from_iter(peers.map(|peer| answer_of(probe(peer))));
         let is_well = |answer: &Option<Answer>| {
             answer.is_some_and(|answer| {
                 !answer.is_corrupt && sick_rules::is_well(answer.delay, symptom)
             })
         };
-        are_peers_well = !answers.is_empty() && answers.iter().all(is_well);
-        if are_peers_well {
+        let listeners = Vec::from_iter(answers.iter().flatten().map(|answer| answer.own_listener));
+        is_confirmed = !answers.is_empty()
+            && answers.iter().all(is_well)
+            && (!tests_listener || sick_rules::is_unreachable(&listeners));
+        if is_confirmed {
             condition.confirm(symptom.cause);
         }
     }
@@ -66,10 +74,11 @@ pub(super) fn next_step(
     let is_enabled = shard.current_settings.borrow().replication.has_sick_standby;
     sick_rules::next_step(Facts {
         symptom: symptom.map(|symptom| symptom.cause),
-        are_peers_well,
+        is_confirmed,
         can_be_spared: controller::can_be_spared(image, assignment, node_id, min_isr),
         is_on_standby,
-        is_quiet: condition.is_quiet(),
+        has_leader: assignment.leader != NO_LEADER,
+        sickness: condition.sickness(),
         is_enabled: is_enabled && image.metadata_version() >= DIRECTORIES,
     })
 }
