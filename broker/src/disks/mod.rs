@@ -52,7 +52,7 @@ pub(crate) struct Disk {
     is_failing: Cell<bool>,
     /// What had been written at the last report to the watchdog.
     reported: Cell<WriteCounts>,
-    /// What replicas have appended since then in order to join the ISR.
+    /// What replicas have appended in order to join the ISR, and has not been reported as written.
     catch_up_bytes: Cell<u64>,
 }
 
@@ -83,13 +83,16 @@ impl Disk {
     fn take_writes(&self, store: &Store) -> Writes {
         let now = store.write_counts();
         let before = self.reported.replace(now);
-        let bytes = |purpose| now.of(purpose).bytes - before.of(purpose).bytes;
+        let written = |purpose| now.of(purpose).bytes - before.of(purpose).bytes;
+        let bytes = written(Purpose::Journal) + written(Purpose::Direct);
+        let catch_up_bytes = self.catch_up_bytes.get().min(bytes);
+        self.catch_up_bytes.update(|left| left - catch_up_bytes);
         Writes {
             commits: now.commits() - before.commits(),
             commit_time: now.of(Purpose::Journal).time - before.of(Purpose::Journal).time,
             oldest_commit: self.hang.waiting_time(),
-            bytes: bytes(Purpose::Journal) + bytes(Purpose::Direct),
-            catch_up_bytes: self.catch_up_bytes.take(),
+            bytes,
+            catch_up_bytes,
         }
     }
 

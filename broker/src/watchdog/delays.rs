@@ -31,18 +31,20 @@ pub(crate) struct Writes {
     pub(crate) oldest_commit: Duration,
     /// Of commits and direct writes.
     pub(crate) bytes: u64,
-    /// What replicas have appended in order to join the ISR.
+    /// The part that replicas have appended in order to join the ISR.
     pub(crate) catch_up_bytes: u64,
 }
 
 impl Writes {
-    /// Zero says nothing about the disk. A catch-up takes all that the disk can do, so then only a hang counts.
+    /// Zero says nothing about the disk. A catch-up takes all that the disk can do, so then only a second in which it
+    /// completes nothing counts.
     pub(super) fn delay(self) -> Duration {
-        let is_catching_up = 2 * self.catch_up_bytes > self.bytes;
+        if 2 * self.catch_up_bytes > self.bytes {
+            return Duration::ZERO;
+        }
         let commits = u32::try_from(self.commits).unwrap_or(u32::MAX);
         let mean = self.commit_time.checked_div(commits);
-        let mean = mean.filter(|_| !is_catching_up).unwrap_or_default();
-        mean.max(self.oldest_commit)
+        mean.unwrap_or_default().max(self.oldest_commit)
     }
 }
 
@@ -141,18 +143,19 @@ mod tests {
 
     #[test]
     fn only_a_hang_counts_while_most_bytes_are_those_of_a_catch_up() {
-        let delay_ms = |catch_up_bytes, oldest_ms| {
+        let delay_ms = |bytes, catch_up_bytes, oldest_ms| {
             let writes = Writes {
                 commits: 2,
                 commit_time: Duration::from_millis(600),
                 oldest_commit: Duration::from_millis(oldest_ms),
-                bytes: 1000,
+                bytes,
                 catch_up_bytes,
             };
             writes.delay().as_millis()
         };
-        let delays = [delay_ms(400, 0), delay_ms(600, 0), delay_ms(600, 2000)];
-        assert_eq!(delays, [300, 0, 2000]);
+        assert_eq!(delay_ms(1000, 400, 0), 300);
+        assert_eq!(delay_ms(1000, 600, 2000), 0);
+        assert_eq!(delay_ms(0, 0, 2000), 2000);
     }
 
     #[test]

@@ -487,6 +487,7 @@ fn a_slow_broker_is_a_warning_only_if_its_peers_are_well() {
             cause: String::from("it pauses. Check it"),
             delay_ms: Some(300),
             is_sick,
+            is_unreachable: false,
         };
         let mut status = BrokerStatus::default();
         status.health.slow_directories = vec![slow("/a"), slow("/b")];
