@@ -83,7 +83,7 @@ impl Follower {
 
     fn is_caught_up(&self, leader_end: i64, now: Duration, lag_max: Duration) -> bool {
         let is_recent = |at: Duration| now.saturating_sub(at) <= lag_max;
-        self.end_offset == Some(leader_end) || self.caught_up_at.is_some_and(is_recent)
+        self.end_offset >= Some(leader_end) || self.caught_up_at.is_some_and(is_recent)
     }
 }
 
@@ -388,15 +388,19 @@ impl Followers {
     }
 
     /// Proposes to remove lagging followers from the ISR. Returns whether there is a new proposal to send.
-    pub(crate) fn maybe_shrink_isr(&mut self, at: LeaderSnapshot) -> bool {
+    ///
+    /// A follower that has all that is durable on the leader does not lag. It delays no acknowledgement, and a leader whose
+    /// disk hangs may be unable to send it more, but needs it as a successor.
+    pub(crate) fn maybe_shrink_isr(&mut self, leader_durable: i64, now: Duration) -> bool {
         if self.proposed_isr.is_some() {
             return false;
         }
         let is_in_sync = |id: &i32| {
             let follower = self.followers.get(id);
             *id == self.leader_id
-                || follower
-                    .is_some_and(|follower| follower.is_caught_up(at.log_end, at.now, self.lag_max))
+                || follower.is_some_and(|follower| {
+                    follower.is_caught_up(leader_durable, now, self.lag_max)
+                })
         };
         let (members, lagging): (Vec<i32>, Vec<i32>) =
             self.isr.members.iter().partition(|id| is_in_sync(id));
@@ -492,7 +496,10 @@ mod tests {
                 };
                 followers.fetched(2, fetch, at(log_end, second));
             }
-            assert_eq!(followers.maybe_shrink_isr(at(990, 99)), is_removed);
+            assert_eq!(
+                followers.maybe_shrink_isr(990, Duration::from_secs(99)),
+                is_removed
+            );
         }
     }
 
@@ -548,16 +555,16 @@ mod tests {
         let mut followers = led_by_1(&[1, 2, 3], 10);
         followers.fetched(2, fetch(0, 10), at(10, 20));
         followers.fetched(3, fetch(0, 4), at(10, 20));
-        assert!(!followers.maybe_shrink_isr(at(20, 30)));
+        assert!(!followers.maybe_shrink_isr(20, Duration::from_secs(30)));
         assert!(
-            followers.maybe_shrink_isr(at(20, 31)),
+            followers.maybe_shrink_isr(20, Duration::from_secs(31)),
             "3 has never caught up"
         );
         assert_eq!(followers.proposed_isr(), Some(&[1, 2][..]));
         assert_eq!(replicated(&followers, at(20, 31)), Some(4));
         followers.apply_committed_isr(isr(&[1, 2], 1));
         assert_eq!(replicated(&followers, at(20, 51)), Some(10));
-        assert!(followers.maybe_shrink_isr(at(20, 51)));
+        assert!(followers.maybe_shrink_isr(20, Duration::from_secs(51)));
         assert_eq!(followers.proposed_isr(), Some(&[1][..]));
     }
 
@@ -578,8 +585,17 @@ mod tests {
         for second in 1..100 {
             let end = i64::try_from(second).unwrap() * 10;
             followers.fetched(2, fetch(0, end - 10), at(end, second));
-            assert!(!followers.maybe_shrink_isr(at(end, second)));
+            assert!(!followers.maybe_shrink_isr(end, Duration::from_secs(second)));
         }
+    }
+
+    #[test]
+    fn a_follower_that_is_ahead_of_the_leaders_disk_does_not_lag() {
+        let mut followers = led_by_1(&[1, 2], 10);
+        followers.fetched(2, fetch(0, 15), at(20, 1));
+        let much_later = 10 * LAG_MAX;
+        assert!(!followers.maybe_shrink_isr(10, much_later));
+        assert!(followers.maybe_shrink_isr(16, much_later));
     }
 
     #[test]
@@ -588,8 +604,8 @@ mod tests {
         followers.fetched(2, fetch(0, 10), at(10, 1));
         followers.was_idle(2, 10, Duration::from_secs(100));
         followers.was_idle(2, 9, Duration::from_secs(120));
-        assert!(!followers.maybe_shrink_isr(at(11, 130)));
-        assert!(followers.maybe_shrink_isr(at(11, 131)));
+        assert!(!followers.maybe_shrink_isr(11, Duration::from_secs(130)));
+        assert!(followers.maybe_shrink_isr(11, Duration::from_secs(131)));
     }
 
     #[test]

@@ -233,7 +233,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
                 continue;
             };
             let removals = partition.with_followers(|followers, at| {
-                let has_proposal = followers.maybe_shrink_isr(at);
+                let durable = partition.log().durable().get();
+                let has_proposal = followers.maybe_shrink_isr(durable, at.now);
                 has_proposal.then(|| followers.proposed_removals())
             });
             match removals {
