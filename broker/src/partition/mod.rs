@@ -16,7 +16,9 @@ pub(crate) mod table;
 mod tests;
 mod transaction;
 
+use std::cell::Cell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
@@ -27,7 +29,7 @@ use storage::log::indexes::aborted::AbortedTransaction;
 use storage::log::producer_state::transactions::Marker;
 use storage::log::{
     AppendError, Appended, Log, LogSlice, Origin, ReadError, SequenceError, StartOffsetError,
-    TimestampOffset,
+    TimestampOffset, TruncateError,
 };
 
 pub(crate) use self::pending::{PendingAppends, Until};
@@ -42,6 +44,8 @@ use crate::load::counters::PartitionCounter;
 pub(crate) struct Partition {
     log: Rc<Log>,
     role: ReplicaRole,
+    /// When [`Self::restart_at`] was last called.
+    restarted_at: Cell<Option<Duration>>,
     pub(crate) load: PartitionCounter,
 }
 
@@ -98,7 +102,22 @@ impl Partition {
         log.expire_producers(clock::now_ms());
         let role = ReplicaRole::alone(leader_epoch);
         let load = PartitionCounter::default();
-        Self { log, role, load }
+        Self {
+            log,
+            role,
+            restarted_at: Cell::default(),
+            load,
+        }
+    }
+
+    /// Empties a follower's log, so that it continues at `offset`. It knows no producer of the records before that.
+    pub(crate) async fn restart_at(&self, offset: i64) -> Result<(), TruncateError> {
+        self.restarted_at.set(Some(clock::latest()));
+        self.log.restart_at(offset).await
+    }
+
+    pub(crate) fn has_restarted_since(&self, time: Duration) -> bool {
+        self.restarted_at.get().is_some_and(|at| at > time)
     }
 
     pub(crate) fn log(&self) -> &Rc<Log> {

@@ -357,7 +357,7 @@ impl Update {
             // The leader's log starts inside this batch. The log start offset is restored after the append.
             let _lowered = high_watermarks::lower(shard, log, 0).await;
             if self.is_current() {
-                log.restart_at(header.base_offset).await?;
+                self.partition.restart_at(header.base_offset).await?;
             }
         }
         self.append_batch(batch, now_ms).await
@@ -423,7 +423,7 @@ impl Update {
             }
             Change::Truncate(offset) => Box::pin(self.truncate(*offset)).await?,
             Change::Restart(start_offset) => {
-                let restarted = Box::pin(log.restart_at(*start_offset)).await;
+                let restarted = Box::pin(self.partition.restart_at(*start_offset)).await;
                 restarted.context("cannot restart the log")?;
                 tracing::info!(
                     partition = %log.id(),

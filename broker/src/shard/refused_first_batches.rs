@@ -7,7 +7,7 @@
 use std::hash::BuildHasher as _;
 use std::time::Duration;
 
-use foldhash::HashSet;
+use foldhash::HashMap;
 use foldhash::quality::FixedState;
 use protocol::addressing::TopicRef;
 use protocol::records::BatchHeader;
@@ -28,10 +28,11 @@ impl ProducerPartition {
     }
 }
 
+/// The values are the times of the refusals.
 #[derive(Debug, Default)]
 pub(crate) struct RefusedFirstBatches {
-    current: HashSet<ProducerPartition>,
-    previous: HashSet<ProducerPartition>,
+    current: HashMap<ProducerPartition, Duration>,
+    previous: HashMap<ProducerPartition, Duration>,
     period_end: Duration,
 }
 
@@ -43,22 +44,23 @@ impl RefusedFirstBatches {
 
     pub(crate) fn insert(&mut self, key: ProducerPartition, now: Duration) {
         self.expire(now);
-        self.current.insert(key);
+        self.current.insert(key, now);
     }
 
-    /// Whether a batch that begins at `sequence` follows a refused first batch. The retry of that one ends its refusal.
-    pub(crate) fn is_followed_by(
+    /// When the first batch was refused, if a batch that begins at `sequence` follows one. The retry ends the refusal.
+    pub(crate) fn refusal_before(
         &mut self,
         key: ProducerPartition,
         sequence: i32,
         now: Duration,
-    ) -> bool {
+    ) -> Option<Duration> {
         self.expire(now);
         if sequence == 0 {
             self.current.remove(&key);
             self.previous.remove(&key);
         }
-        self.current.contains(&key) || self.previous.contains(&key)
+        let refused_at = self.current.get(&key).or_else(|| self.previous.get(&key));
+        refused_at.copied()
     }
 
     fn expire(&mut self, now: Duration) {
@@ -83,10 +85,10 @@ mod tests {
     fn a_refusal_lasts_until_its_retry() {
         let mut refused = RefusedFirstBatches::default();
         refused.insert(KEY, NOW);
-        assert!(refused.is_followed_by(KEY, 5, NOW));
-        assert!(!refused.is_followed_by(ProducerPartition(1), 5, NOW));
-        assert!(!refused.is_followed_by(KEY, 0, NOW));
-        assert!(!refused.is_followed_by(KEY, 5, NOW));
+        assert_eq!(refused.refusal_before(KEY, 5, NOW + PERIOD), Some(NOW));
+        assert_eq!(refused.refusal_before(ProducerPartition(1), 5, NOW), None);
+        assert_eq!(refused.refusal_before(KEY, 0, NOW), None);
+        assert_eq!(refused.refusal_before(KEY, 5, NOW), None);
         assert!(refused.is_empty());
     }
 
@@ -96,7 +98,7 @@ mod tests {
             let mut refused = RefusedFirstBatches::default();
             refused.insert(KEY, NOW);
             for periods in checks {
-                refused.is_followed_by(KEY, 5, NOW + PERIOD * *periods);
+                refused.refusal_before(KEY, 5, NOW + PERIOD * *periods);
             }
             assert_eq!(refused.is_empty(), !is_kept, "{checks:?}");
         }
@@ -108,7 +110,7 @@ mod tests {
         for number in 0..5 * REFUSALS_MAX as u64 {
             refused.insert(ProducerPartition(number), NOW);
             assert!(refused.current.len() + refused.previous.len() <= 2 * REFUSALS_MAX);
-            assert!(refused.is_followed_by(ProducerPartition(number), 1, NOW));
+            assert!(refused.refusal_before(ProducerPartition(number), 1, NOW));
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::rc::Rc;
+use std::time::Duration;
 
 use admin::broker_status::Traffic;
 use bytes::Bytes;
@@ -29,8 +30,8 @@ pub(super) struct Append {
     pub(super) id: PartitionId,
     pub(super) owner: usize,
     pub(super) admission: Admission,
-    /// The connection's shard has refused the producer's first batch for this partition.
-    pub(super) follows_refusal: bool,
+    /// When the connection's shard refused the producer's first batch for this partition.
+    pub(super) first_batch_refused_at: Option<Duration>,
     batch: ValidBatch,
     /// Where the records are in the request, unless they were `converted`.
     partition: ProducePartition,
@@ -135,7 +136,7 @@ impl Append {
             id,
             owner,
             admission: Admission::Unchecked,
-            follows_refusal: false,
+            first_batch_refused_at: None,
             batch,
             partition,
             converted: converted.map(Box::new),

@@ -6,7 +6,10 @@
 //! * The log has never had a record (KAFKA-15591).
 //! * The transaction coordinator has just added the partition for this batch (KIP-890).
 //! * This broker has just refused the producer's first batch. The shard of the connection and the shard of the partition
-//!   each remember their own refusals, because each sees the producer's batches in order.
+//!   each remember their own refusals, because each sees the producer's batches in order. A refusal from before a restart of
+//!   the log does not count: another leader may have accepted the retry, among the records that this replica skipped.
+
+use std::time::Duration;
 
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
@@ -39,7 +42,7 @@ impl Append {
     /// Marks the batch if the connection's shard has refused the first one. `topic` is as the request names it.
     #[inline]
     pub(super) fn look_up_refusal(&mut self, shard: &Shard, topic: &TopicRef) {
-        self.follows_refusal = has_refusals(shard) && follows_refusal(shard, self, topic);
+        self.first_batch_refused_at = refusal_before(shard, self, topic);
     }
 
     /// Remembers that the partition's shard has refused the batch.
@@ -52,9 +55,9 @@ impl Append {
     #[inline(always)]
     pub(super) fn skips_first_batch(&self, owner: &Shard, partition: &Partition) -> bool {
         let log = partition.log();
-        let must_begin_at_zero = (has_refusals(owner)
-            && follows_refusal(owner, self, &TopicRef::Id(self.id.topic_id)))
-            || self.follows_refusal
+        let refused_here_at = refusal_before(owner, self, &TopicRef::Id(self.id.topic_id));
+        let refused_at = refused_here_at.max(self.first_batch_refused_at);
+        let must_begin_at_zero = refused_at.is_some_and(|at| !partition.has_restarted_since(at))
             || matches!(self.admission, Admission::Added)
             || log.appended().get() == 0;
         let batch = self.header();
@@ -66,16 +69,19 @@ impl Append {
 }
 
 #[inline(always)]
-fn has_refusals(shard: &Shard) -> bool {
-    !shard.refused_first_batches.borrow().is_empty()
+fn refusal_before(shard: &Shard, append: &Append, topic: &TopicRef) -> Option<Duration> {
+    if shard.refused_first_batches.borrow().is_empty() {
+        return None;
+    }
+    find_refusal(shard, append, topic)
 }
 
 #[cold]
-fn follows_refusal(shard: &Shard, append: &Append, topic: &TopicRef) -> bool {
+fn find_refusal(shard: &Shard, append: &Append, topic: &TopicRef) -> Option<Duration> {
     let batch = append.header();
     let key = ProducerPartition::new(batch, topic, append.id.index);
     let mut refused = shard.refused_first_batches.borrow_mut();
-    refused.is_followed_by(key, batch.base_sequence, clock::latest())
+    refused.refusal_before(key, batch.base_sequence, clock::latest())
 }
 
 fn remember_refusal(
