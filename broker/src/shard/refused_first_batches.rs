@@ -110,7 +110,11 @@ mod tests {
         for number in 0..5 * REFUSALS_MAX as u64 {
             refused.insert(ProducerPartition(number), NOW);
             assert!(refused.current.len() + refused.previous.len() <= 2 * REFUSALS_MAX);
-            assert!(refused.refusal_before(ProducerPartition(number), 1, NOW));
+            assert!(
+                refused
+                    .refusal_before(ProducerPartition(number), 1, NOW)
+                    .is_some()
+            );
         }
     }
 }
