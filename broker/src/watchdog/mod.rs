@@ -55,6 +55,8 @@ pub(crate) struct Watchdog {
     last_sample: Duration,
     /// For how long the broker has been fenced without all of its shards knowing.
     unaware_for: Duration,
+    /// Whether the local controller has resigned since a shard became blocked.
+    has_resigned: bool,
 }
 
 impl Watchdog {
@@ -79,6 +81,7 @@ impl Watchdog {
             last_check: now,
             last_sample: now,
             unaware_for: Duration::ZERO,
+            has_resigned: false,
             condition,
             dirs,
             controller,
@@ -160,15 +163,19 @@ impl Watchdog {
     }
 
     /// The shards serve the controller listener, so nodes whose connections are on a blocked one get no metadata. The
-    /// controller resigns only after it has fenced its broker, which its successor would do much later.
-    fn check_quorum_leadership(&self) {
+    /// controller resigns only after it has fenced its broker, which its successor would do much later. It resigns only
+    /// once: if it is elected again, the other voters have no majority without it.
+    fn check_quorum_leadership(&mut self) {
         let liveness = &self.condition.liveness;
-        if let Some(controller) = &self.controller
-            && liveness.blocked().shard
+        if !liveness.blocked().shard {
+            self.has_resigned = false;
+        } else if let Some(controller) = &self.controller
+            && !self.has_resigned
             && liveness.is_fenced()
             && controller.leader() == Some(self.node_id)
         {
             drop(controller.resign());
+            self.has_resigned = true;
         }
     }
 

@@ -24,6 +24,8 @@ const HEARTBEAT_OVERDUE_BY: Duration = Duration::from_secs(1);
 /// It includes the authentication.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PEERS_PER_ROUND: usize = 3;
+const TOPICS_PER_REQUEST: usize = 100;
+const PARTITIONS_PER_TOPIC: usize = 10;
 
 /// What a peer says about this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,18 +128,18 @@ async fn view_of(shard: &Shard, peer: i32) -> Result<View, PeerError> {
     if unfenced.iter().any(|broker| broker.node_id == node_id) {
         return Ok(View::Unfenced);
     }
-    let led = led_partition(&shard.image(), node_id, peer);
-    let is_proved = if let Some(topic) = led {
+    let topics = led_partitions(&shard.image(), node_id, peer);
+    let is_proved = if topics.is_empty() {
+        leads_nothing(&shard.image(), node_id)
+    } else {
         let request = OffsetForLeaderEpochRequest {
             replica_id: node_id,
-            topics: vec![topic],
+            topics,
             tests_listener: false,
         };
         let topics = connection.call(&request).await?.topics;
         let mut results = topics.iter().flat_map(|topic| &topic.partitions);
         results.any(|result| result.error_code == ErrorCode::FencedLeaderEpoch.code())
-    } else {
-        leads_nothing(&shard.image(), node_id)
     };
     Ok(if is_proved {
         View::Fenced
@@ -146,21 +148,25 @@ async fn view_of(shard: &Shard, peer: i32) -> Result<View, PeerError> {
     })
 }
 
-/// A partition that this broker leads, and of which the peer has an in-sync replica.
-fn led_partition(image: &ClusterImage, node_id: i32, peer: i32) -> Option<OffsetForLeaderTopic> {
-    image.topics.iter().find_map(|topic| {
-        let mut partitions = (0..).zip(&topic.partitions);
-        let (index, led) = partitions
-            .find(|(_, partition)| partition.leader == node_id && partition.isr.contains(&peer))?;
-        Some(OffsetForLeaderTopic {
-            topic: topic.name.to_string(),
-            partitions: vec![OffsetForLeaderPartition {
+/// Some partitions that this broker leads, and of which the peer has an in-sync replica. One would not be enough, because it
+/// may have been deleted or reassigned since.
+fn led_partitions(image: &ClusterImage, node_id: i32, peer: i32) -> Vec<OffsetForLeaderTopic> {
+    let topics = image.topics.iter().filter_map(|topic| {
+        let led = (0..)
+            .zip(&topic.partitions)
+            .filter(|(_, partition)| partition.leader == node_id && partition.isr.contains(&peer))
+            .map(|(index, partition)| OffsetForLeaderPartition {
                 partition: index,
-                current_leader_epoch: led.leader_epoch,
-                leader_epoch: led.leader_epoch,
-            }],
+                current_leader_epoch: partition.leader_epoch,
+                leader_epoch: partition.leader_epoch,
+            });
+        let partitions = Vec::from_iter(led.take(PARTITIONS_PER_TOPIC));
+        (!partitions.is_empty()).then(|| OffsetForLeaderTopic {
+            topic: topic.name.to_string(),
+            partitions,
         })
-    })
+    });
+    topics.take(TOPICS_PER_REQUEST).collect()
 }
 
 /// Such a broker needs no proof, because its clients lose nothing by turning to another.

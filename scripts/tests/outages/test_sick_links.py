@@ -80,6 +80,39 @@ def test_a_replaced_broker_keeps_refusing_clients_although_most_peers_cannot_pro
 
 @pytest.mark.isolated
 @pytest.mark.long
+def test_a_broker_learns_that_it_is_replaced_although_a_topic_that_it_led_is_deleted(new_cluster):
+    sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, 1)
+    admin = Admin(sick.peers)
+    names = ("a-deleted-topic", "z-deleted-topic")
+    for name in names:
+        admin.create_topic(name, assignment=[[sick.node.id, *(peer.id for peer in sick.peers)]])
+    wait_until(lambda: all(Admin([sick.node]).partitions(name) for name in names), "the broker knows the topics")
+    sick.network.cut([(sick.node.id, sick.controller.id), (sick.controller.id, sick.node.id)])
+    for name in names:
+        admin.delete_topic(name)
+    wait_until(sick.refuses_connections, "the broker refuses connections")
+    sick.network.heal()
+    sick.node.wait_until_ready()
+
+
+@pytest.mark.isolated
+@pytest.mark.long
+def test_an_unreachable_broker_hands_over_its_idle_partitions_too(new_cluster):
+    sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, 4)
+    admin = sick.cluster.admin
+    peer_ids = [peer.id for peer in sick.peers]
+    admin.create_topic("idle", assignment=[[sick.node.id, *peer_ids]])
+    assert admin.leader("idle") is sick.node
+    with sick.load():
+        sick.network.block((peer.id, sick.node.id, sick.node.port) for peer in sick.peers)
+        admin.wait_for_isr("idle", set(peer_ids))
+        sick.wait_until_out()
+        sick.network.heal()
+        sick.wait_until_back()
+
+
+@pytest.mark.isolated
+@pytest.mark.long
 def test_an_unreachable_broker_that_the_isr_needs_follows_and_is_not_elected(cluster):
     sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER, has_network=True)
     sick.start(settings={"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1})

@@ -23,11 +23,11 @@ pub(super) fn is_well(peer_delay: Duration, own: Symptom) -> bool {
     peer_delay.saturating_mul(WELL_FACTOR) <= own.delay
 }
 
-/// Whether the silence of the in-sync followers is the leader's fault, given their attempts to connect to it. A single
-/// follower that makes none may be silent because of its own disk.
-pub(super) fn is_unreachable(attempts: &[ListenerState]) -> bool {
+/// Whether this broker is unreachable, given the attempts of the other in-sync replicas to connect to it, and whether they
+/// `are_silent` as its followers. A single follower that makes no attempt may be silent because of its own disk.
+pub(super) fn is_unreachable(attempts: &[ListenerState], are_silent: bool) -> bool {
     !attempts.contains(&ListenerState::Reachable)
-        && (attempts.contains(&ListenerState::Unreachable) || attempts.len() > 1)
+        && (attempts.contains(&ListenerState::Unreachable) || (are_silent && attempts.len() > 1))
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -142,8 +142,15 @@ mod tests {
     #[test]
     fn a_leader_is_unreachable_if_a_follower_fails_to_connect_or_several_are_silent() {
         use ListenerState::{Reachable, Unreachable, Untested};
-        assert!(is_unreachable(&[Unreachable]) && is_unreachable(&[Untested, Untested]));
-        assert!(!is_unreachable(&[Untested]) && !is_unreachable(&[Unreachable, Reachable]));
+        for are_silent in [false, true] {
+            assert!(is_unreachable(&[Unreachable], are_silent));
+            assert_eq!(
+                is_unreachable(&[Untested, Untested], are_silent),
+                are_silent
+            );
+            assert!(!is_unreachable(&[Untested], are_silent));
+            assert!(!is_unreachable(&[Unreachable, Reachable], are_silent));
+        }
     }
 
     #[test]

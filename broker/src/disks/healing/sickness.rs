@@ -1,5 +1,7 @@
 //! Gathers the facts about a replica that may be sick for `sick_rules`. Shell.
 
+use std::time::Duration;
+
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
@@ -15,12 +17,26 @@ fn directory_condition<'a>(shard: &'a Shard, partition: &Partition) -> &'a Direc
     &shard.condition.directories[shard.disks.of(partition.log())]
 }
 
-/// Why this replica delays its partition, if it does.
+fn unreachable_after(shard: &Shard) -> Duration {
+    let settings = &shard.settings.replication;
+    sick_rules::unreachable_after(settings.lag_max, settings.fetch_wait_max)
+}
+
+/// Why this replica delays its partition, or would as soon as it led and had records to replicate.
 pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
+    observed_symptom(shard, partition).or_else(|| {
+        let sickness = directory_condition(shard, partition).sickness();
+        (sickness == Some(Cause::Unreachable)).then(|| Symptom {
+            cause: Cause::Unreachable,
+            delay: unreachable_after(shard),
+        })
+    })
+}
+
+fn observed_symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
     let of_directory = directory_condition(shard, partition).findings().symptom;
     of_directory.or_else(|| {
-        let settings = &shard.settings.replication;
-        let threshold = sick_rules::unreachable_after(settings.lag_max, settings.fetch_wait_max);
+        let threshold = unreachable_after(shard);
         let silence = partition.with_followers(|followers, at| {
             followers.silence_of_all(at, |id| shard.condition.follower_silence(id, at.now))
         });
@@ -63,10 +79,11 @@ pub(super) fn next_step(
             })
         };
         let listeners = Vec::from_iter(answers.iter().flatten().map(|answer| answer.own_listener));
+        let is_observed = observed_symptom(shard, &partition).is_some();
         is_confirmed = !answers.is_empty()
             && answers.iter().all(is_well)
-            && (!tests_listener || sick_rules::is_unreachable(&listeners));
-        if is_confirmed {
+            && (!tests_listener || sick_rules::is_unreachable(&listeners, is_observed));
+        if is_confirmed && is_observed {
             condition.confirm(symptom.cause);
         }
     }
