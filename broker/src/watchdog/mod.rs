@@ -174,6 +174,7 @@ impl Watchdog {
             && liveness.is_fenced()
             && controller.leader() == Some(self.node_id)
         {
+            tracing::warn!("the active controller resigns, because a shard of its node is blocked");
             drop(controller.resign());
             self.has_resigned = true;
         }

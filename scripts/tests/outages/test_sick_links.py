@@ -82,14 +82,12 @@ def test_a_replaced_broker_keeps_refusing_clients_although_most_peers_cannot_pro
 @pytest.mark.long
 def test_a_broker_learns_that_it_is_replaced_although_a_topic_that_it_led_is_deleted(new_cluster):
     sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, 1)
-    admin = Admin(sick.peers)
     names = ("a-deleted-topic", "z-deleted-topic")
     for name in names:
-        admin.create_topic(name, assignment=[[sick.node.id, *(peer.id for peer in sick.peers)]])
-    wait_until(lambda: all(Admin([sick.node]).partitions(name) for name in names), "the broker knows the topics")
+        sick.cluster.admin.create_topic(name, assignment=[[sick.node.id, *(peer.id for peer in sick.peers)]])
     sick.network.cut([(sick.node.id, sick.controller.id), (sick.controller.id, sick.node.id)])
     for name in names:
-        admin.delete_topic(name)
+        Admin(sick.peers).delete_topic(name)
     wait_until(sick.refuses_connections, "the broker refuses connections")
     sick.network.heal()
     sick.node.wait_until_ready()

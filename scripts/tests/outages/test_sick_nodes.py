@@ -182,7 +182,7 @@ def test_a_controller_with_a_blocked_shard_resigns_once_if_the_quorum_needs_it(n
     sick.peers[1].stop()
     with stopped_thread(sick.node, "shard-0"):
         sick.wait_for_log_line("a shard is blocked")
-        assert_holds(lambda: len(sick.node.log_lines("role=resigned")) <= 1, "it does not resign again", 30)
+        assert_holds(lambda: len(sick.node.log_lines("controller resigns")) <= 1, "it does not resign again", 30)
     sick.peers[1].start()
     sick.node.wait_until_ready()
 
