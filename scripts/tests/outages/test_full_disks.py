@@ -111,7 +111,7 @@ def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(clu
     cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=MIN_ISR_2)
     leave_free(full, RESERVE // 2)
     wait_until(lambda: cluster.admin.partitions("t")[0]["offline_replicas"] == [3], "the replica is on standby")
-    cluster.admin.wait_for_isr("t", {1, 2, 3})
+    cluster.admin.wait_for_isr("t", {1, 2})
     assert "under_replicated" in problems(leader, "warning")
     assert "would be under" in millrace("cluster", "status", "-b", leader.address, "--can-stop", 2, status=3).stdout
 

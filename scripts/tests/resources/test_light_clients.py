@@ -85,7 +85,7 @@ def test_a_small_partition_does_not_wait_for_the_backlog_of_another_on_the_same_
 
 def test_a_fetcher_continues_when_a_partition_leaves_during_a_slow_write(cluster):
     leader, follower = start_replicas(cluster, {"message.max.bytes": 40 * MIB})
-    follower.throttle_disk(2 * MIB)
+    follower.throttle_disk(8 * MIB)  # a write of 8 s would get the broker fenced
     written_before = follower.volume.written().bytes
     with leader.connect() as producer:
         assert producer.produce("bulk", 0, record_batch([bytes(30 * MIB)]), acks=1)["error_code"] == 0
