@@ -18,6 +18,7 @@ use protocol::messages::alter_partition_request::{PartitionData, TopicData};
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerState};
 use protocol::partition_id::PartitionId;
 
+use crate::disks::healing;
 use crate::partition::followers::Isr;
 use crate::replication::leader;
 use crate::shard::Shard;
@@ -27,6 +28,9 @@ use crate::shard::stalls::{Activity, StallDetail};
 const UNREACHABLE_BACKOFF_MAX: Duration = Duration::from_millis(200);
 /// How often the leader checks for lagging followers, unless half of `replica.lag.time.max.ms` is shorter.
 const LAG_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
+/// A leader whose followers are all silent keeps them in the ISR for this long, because it may need one as its successor.
+/// Those of an idle partition have exceeded the lag time as soon as a record arrives.
+const HANDOVER_TIME: Duration = Duration::from_secs(5);
 const LAG_CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 /// The partitions with an ISR change to send to the controller.
@@ -223,8 +227,10 @@ fn is_resolved_by_metadata(error: ErrorCode) -> bool {
 pub(crate) async fn run(shard: Rc<Shard>) {
     let interval = (shard.settings.replication.lag_max / 2)
         .clamp(LAG_CHECK_INTERVAL_MIN, LAG_CHECK_INTERVAL_MAX);
+    let mut silent_since: BTreeMap<PartitionId, Duration> = BTreeMap::new();
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
+        let silent_before = std::mem::take(&mut silent_since);
         let mut lagging: BTreeMap<i32, PartitionSet> = BTreeMap::new();
         let mut pieces = shard.long_work.pieces();
         for (id, _) in shard.partitions.all_open() {
@@ -232,6 +238,14 @@ pub(crate) async fn run(shard: Rc<Shard>) {
             let Some(partition) = shard.partitions.get(id) else {
                 continue;
             };
+            if healing::may_be_unreachable(&shard, &partition) {
+                let now = runtime::clock::latest();
+                let since = silent_before.get(&id).copied().unwrap_or(now);
+                silent_since.insert(id, since);
+                if now < since + HANDOVER_TIME {
+                    continue;
+                }
+            }
             let removals = partition.with_followers(|followers, at| {
                 let durable = partition.log().durable().get();
                 let has_proposal = followers.maybe_shrink_isr(durable, at.now);

@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 
-from harness import BROKER, CONTROLLER, KIB, Admin, network, wait_until
+from harness import BROKER, CONTROLLER, KIB, Admin, network, record_batch, wait_until
 from harness.sick_broker import TOPIC, Layout, SickBroker
 from harness.waiting import assert_holds
 from tests.migration.mixed_cluster import MixedCluster
@@ -107,6 +107,23 @@ def test_an_unreachable_broker_hands_over_its_idle_partitions_too(new_cluster):
         sick.wait_until_out()
         sick.network.heal()
         sick.wait_until_back()
+
+
+@pytest.mark.isolated
+@pytest.mark.long
+def test_an_unreachable_leader_hands_over_after_being_idle_for_longer_than_the_lag_time(cluster):
+    lag_seconds = 3
+    sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER, has_network=True)
+    sick.start(settings={"replica.lag.time.max.ms": lag_seconds * 1000})
+    with sick.node.connect() as connection:
+        assert connection.produce(TOPIC, 0, record_batch([b"before"]))["error_code"] == 0
+    sick.network.block((peer.id, sick.node.id, sick.node.port) for peer in sick.peers)
+    assert_holds(sick.leads, "the idle broker leads", 2 * lag_seconds)
+    with sick.node.connect() as connection:
+        connection.produce(TOPIC, 0, record_batch([b"after"]), acks=1)
+    cluster.admin.wait_for_isr(TOPIC, {peer.id for peer in sick.peers})
+    sick.network.heal()
+    sick.wait_until_back()
 
 
 @pytest.mark.isolated

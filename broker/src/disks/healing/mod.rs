@@ -45,6 +45,7 @@ use self::replica::{Plan, Replica};
 use self::rules::Directory;
 pub(crate) use self::rules::Fault;
 use self::segments::SegmentRepairs;
+pub(crate) use self::sickness::may_be_unreachable;
 use super::Disks;
 use super::assignment::{self, IsrLimit};
 use crate::partition::activities::{Activities, ReplicaActivity};

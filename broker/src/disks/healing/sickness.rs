@@ -35,17 +35,27 @@ pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
 
 fn observed_symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
     let of_directory = directory_condition(shard, partition).findings().symptom;
-    of_directory.or_else(|| {
-        let threshold = unreachable_after(shard);
-        let silence = partition.with_followers(|followers, at| {
-            followers.silence_of_all(at, |id| shard.condition.follower_silence(id, at.now))
-        });
-        let delay = silence.flatten().filter(|silence| *silence >= threshold)?;
-        Some(Symptom {
-            cause: Cause::Unreachable,
-            delay,
-        })
+    of_directory.or_else(|| silent_followers(shard, partition))
+}
+
+fn silent_followers(shard: &Shard, partition: &Partition) -> Option<Symptom> {
+    let silence = partition.with_followers(|followers, at| {
+        followers.silence_of_all(at, |id| shard.condition.follower_silence(id, at.now))
+    })??;
+    (silence >= unreachable_after(shard)).then_some(Symptom {
+        cause: Cause::Unreachable,
+        delay: silence,
     })
+}
+
+/// Whether this leader hands over if its followers turn out to be well, but unable to reach it.
+pub(crate) fn may_be_unreachable(shard: &Shard, partition: &Partition) -> bool {
+    silent_followers(shard, partition).is_some() && is_enabled(shard, &shard.image())
+}
+
+fn is_enabled(shard: &Shard, image: &ClusterImage) -> bool {
+    shard.current_settings.borrow().replication.has_sick_standby
+        && image.metadata_version() >= DIRECTORIES
 }
 
 /// The next step of an open replica that has no fault. `answer_of` returns a peer's recent response, or else asks it.
@@ -88,7 +98,6 @@ pub(super) fn next_step(
         }
     }
     let min_isr = shard.topic_config(image, topic).min_insync_replicas as usize;
-    let is_enabled = shard.current_settings.borrow().replication.has_sick_standby;
     sick_rules::next_step(Facts {
         symptom: symptom.map(|symptom| symptom.cause),
         is_confirmed,
@@ -96,6 +105,6 @@ pub(super) fn next_step(
         is_on_standby,
         has_leader: assignment.leader != NO_LEADER,
         sickness: condition.sickness(),
-        is_enabled: is_enabled && image.metadata_version() >= DIRECTORIES,
+        is_enabled: is_enabled(shard, image),
     })
 }
