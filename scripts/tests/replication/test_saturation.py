@@ -110,6 +110,7 @@ def test_no_request_times_out_and_no_record_is_lost_or_duplicated(cluster, shard
     report = run_load_with_pauses(cluster, seconds)
 
     check_report(report)
+    assert not any(node.log_lines("is sick") for node in brokers)
     assert sum(cluster.admin.end_offsets(TOPIC).values()) == report["account"]["acked"]
     stop(*brokers)
     for partition in partitions:
