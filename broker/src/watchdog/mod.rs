@@ -41,6 +41,8 @@ const SHARD_BLOCKED_AFTER: Duration = Duration::from_secs(8);
 const CONTROLLER_BLOCKED_AFTER: Duration = Duration::from_secs(5);
 /// The shards of a healthy broker learn within this time that it has been fenced.
 const METADATA_DELAY_MAX: Duration = Duration::from_millis(600);
+/// A controller that has resigned is elected again while the other voters have no majority, which may change at any time.
+const RESIGNATION_INTERVAL: Duration = Duration::from_secs(15);
 
 pub(crate) struct Watchdog {
     node_id: i32,
@@ -55,8 +57,8 @@ pub(crate) struct Watchdog {
     last_sample: Duration,
     /// For how long the broker has been fenced without all of its shards knowing.
     unaware_for: Duration,
-    /// Whether the local controller has resigned since a shard became blocked.
-    has_resigned: bool,
+    /// The local controller does not resign again before this time.
+    next_resignation: Duration,
 }
 
 impl Watchdog {
@@ -81,7 +83,7 @@ impl Watchdog {
             last_check: now,
             last_sample: now,
             unaware_for: Duration::ZERO,
-            has_resigned: false,
+            next_resignation: Duration::ZERO,
             condition,
             dirs,
             controller,
@@ -94,7 +96,7 @@ impl Watchdog {
         self.pauses.record(now.saturating_sub(expected), now);
         self.check_threads();
         self.check_replacement();
-        self.check_quorum_leadership();
+        self.check_quorum_leadership(now);
         let is_sample_due = now >= self.last_sample + REPORT_INTERVAL;
         if is_sample_due {
             self.last_sample = now;
@@ -163,20 +165,18 @@ impl Watchdog {
     }
 
     /// The shards serve the controller listener, so nodes whose connections are on a blocked one get no metadata. The
-    /// controller resigns only after it has fenced its broker, which its successor would do much later. It resigns only
-    /// once: if it is elected again, the other voters have no majority without it.
-    fn check_quorum_leadership(&mut self) {
+    /// controller resigns only after it has fenced its broker, which its successor would do much later.
+    fn check_quorum_leadership(&mut self, now: Duration) {
         let liveness = &self.condition.liveness;
-        if !liveness.blocked().shard {
-            self.has_resigned = false;
-        } else if let Some(controller) = &self.controller
-            && !self.has_resigned
+        if let Some(controller) = &self.controller
+            && liveness.blocked().shard
+            && now >= self.next_resignation
             && liveness.is_fenced()
             && controller.leader() == Some(self.node_id)
         {
             tracing::warn!("the active controller resigns, because a shard of its node is blocked");
             drop(controller.resign());
-            self.has_resigned = true;
+            self.next_resignation = now + RESIGNATION_INTERVAL;
         }
     }
 
