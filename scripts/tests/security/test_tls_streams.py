@@ -17,6 +17,7 @@ from tests.security.frames import client_hello, request_frame
 HELLOS_PER_SECOND, FLOOD_SECONDS, OPEN_HELLOS = 5000, 5, 500
 BACKLOG_RECORDS, RECORD_BYTES = 200, 512 * KIB
 SLOW_READER_MAX_MIB = 25  # half of one response
+STEADY_SECONDS = 1  # twice the interval at which an idle shard adjusts its memory
 
 
 def flood_with_hellos(address, hello):
@@ -76,6 +77,18 @@ def test_a_producer_is_served_during_a_flood_of_handshakes(secured_cluster, conn
     assert producer.list_offsets("honest", [0])[0] > 0
 
 
+def steady_rss_mib(node):
+    """After writes, a shard allocates up to 32 MiB in the background for the next ones."""
+
+    def is_steady():
+        before = node.rss_mib()
+        time.sleep(STEADY_SECONDS)
+        return abs(node.rss_mib() - before) < 1
+
+    wait_until(is_steady, "the RSS stops changing")
+    return node.rss_mib()
+
+
 def test_a_slow_reader_holds_no_response_in_memory(secured_cluster, connect):
     """Of a sealed segment: a response from the active one is in memory as a whole, with TLS or without."""
     (node,) = secured_cluster.start(settings={"log.segment.bytes": (BACKLOG_RECORDS + 1) * RECORD_BYTES // 2})
@@ -86,7 +99,7 @@ def test_a_slow_reader_holds_no_response_in_memory(secured_cluster, connect):
     for request in requests * BACKLOG_RECORDS:
         plain.checked_call("Produce", 9, request)
 
-    rss_mib = [node.rss_mib()]
+    rss_mib = [steady_rss_mib(node)]
     with secured_cluster.connect(ADMIN, "SECURED") as slow:
         slow.send("Fetch", 12, messages.fetch("old", size=100 * MIB))
         for _ in range(100):
