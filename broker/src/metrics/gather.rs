@@ -147,6 +147,8 @@ pub(super) fn counters(shard: &Shard) -> ShardCounters {
             .map(|(client, usage)| (client.clone(), *usage.0.borrow()))
             .collect(),
         replica_fetches: meters.replica_fetches,
+        received_from_leaders: meters.received_from_leaders,
+        sent_to_followers: meters.sent_to_followers,
     }
 }
 

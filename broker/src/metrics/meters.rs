@@ -8,6 +8,7 @@ use std::time::Duration;
 use foldhash::HashMap;
 use host::logging::line_limit::LineLimit;
 use host::process_metrics::ProcessMetric;
+use metadata::image::PartitionImage;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
@@ -66,6 +67,36 @@ pub(crate) struct Meters {
     pub(crate) replica_fetches: u64,
     pub(crate) cleaner: CleanerStatus,
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
+    pub(crate) received_from_leaders: ReplicatedBytes,
+    pub(crate) sent_to_followers: ReplicatedBytes,
+}
+
+/// The bytes of record batches that replica fetches have carried in one direction.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct ReplicatedBytes {
+    pub(super) total: u64,
+    /// The part of `total` for replicas that a reassignment is adding.
+    pub(super) reassignment: u64,
+}
+
+impl ReplicatedBytes {
+    /// Counts `bytes` of a partition for the replica on the broker `follower`.
+    pub(crate) fn count(
+        &mut self,
+        assignment: Option<&PartitionImage>,
+        follower: i32,
+        bytes: usize,
+    ) {
+        self.total += bytes as u64;
+        if assignment.is_some_and(|assignment| assignment.adding_replicas.contains(&follower)) {
+            self.reassignment += bytes as u64;
+        }
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.total += other.total;
+        self.reassignment += other.reassignment;
+    }
 }
 
 /// The numbers of connections that a listener has opened and closed, and of its authentications.

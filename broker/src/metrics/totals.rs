@@ -8,7 +8,7 @@ use foldhash::HashMap;
 use host::process_metrics::ProcessMetric;
 use protocol::api_key::ApiKey;
 
-use crate::metrics::meters::{ConnectionCounters, TopicCounts, UsageByQuota};
+use crate::metrics::meters::{ConnectionCounters, ReplicatedBytes, TopicCounts, UsageByQuota};
 use crate::metrics::timing::RequestTimes;
 
 #[derive(Debug, Clone, Default)]
@@ -22,6 +22,8 @@ pub(super) struct Totals {
     pub(super) connections: BTreeMap<usize, ConnectionCounters>,
     pub(super) clients: BTreeMap<[String; 2], UsageByQuota>,
     pub(super) replica_fetches: u64,
+    pub(super) received_from_leaders: ReplicatedBytes,
+    pub(super) sent_to_followers: ReplicatedBytes,
 }
 
 /// A copy of one shard's meters.
@@ -33,12 +35,16 @@ pub(super) struct ShardCounters {
     pub(super) connections: HashMap<usize, ConnectionCounters>,
     pub(super) clients: Vec<([String; 2], UsageByQuota)>,
     pub(super) replica_fetches: u64,
+    pub(super) received_from_leaders: ReplicatedBytes,
+    pub(super) sent_to_followers: ReplicatedBytes,
 }
 
 impl Totals {
     pub(super) fn add(&mut self, shard: ShardCounters) {
         self.busy.push(shard.busy);
         self.replica_fetches += shard.replica_fetches;
+        self.received_from_leaders.add(shard.received_from_leaders);
+        self.sent_to_followers.add(shard.sent_to_followers);
         for (total, count) in self.all_topics.iter_mut().zip(shard.all_topics) {
             *total += count;
         }

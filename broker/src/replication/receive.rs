@@ -104,7 +104,8 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Counts the `bytes` of a response's records for the throttle and the fetch size. Returns its round if it is large.
+    /// Counts the `bytes` of a response's records for the metrics, the throttle and the fetch size. Returns its round if
+    /// it is large.
     fn measure(
         &self,
         shard: &Shard,
@@ -114,6 +115,7 @@ impl Fetcher {
         in_flight: usize,
     ) -> Option<Rc<OpenRound>> {
         let throttle = throttle::of(shard, Traffic::Follower);
+        let image = shard.image();
         let mut size = self.size.borrow_mut();
         let may_grow = size.grows_after(bytes);
         let mut round = Round {
@@ -126,6 +128,10 @@ impl Fetcher {
             for data in &topic.partitions {
                 let id = PartitionId::new(topic.topic_id, data.partition_index);
                 let received = records_bytes(data);
+                if received > 0 {
+                    let counter = &mut shard.meters.borrow_mut().received_from_leaders;
+                    counter.count(image.partition(id), shard.settings.node_id, received);
+                }
                 if let Some(throttle) = &throttle
                     && received > 0
                     && throttle::covers(shard, Traffic::Follower, id)

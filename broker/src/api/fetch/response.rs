@@ -174,6 +174,17 @@ impl Builder<'_> {
                 let connection = &self.call.connection;
                 connection.traffic.add(Traffic::of_fetched(bytes));
                 connection.shard.load.count_fetched(target.id, bytes);
+            } else if let Some(follower) = self.params.follower
+                && outcome.records_bytes > 0
+            {
+                let shard = &self.call.connection.shard;
+                let image = shard.image();
+                let sent = &mut shard.meters.borrow_mut().sent_to_followers;
+                sent.count(
+                    image.partition(target.id),
+                    follower.id,
+                    outcome.records_bytes,
+                );
             }
         }
         if outcome.error_code != ErrorCode::None {

@@ -52,7 +52,7 @@ const SCHEDULER: &[Series<SchedulerStatus>] = &[
     ),
     (
         "millrace_log_dir_background_bytes_total",
-        "Bytes that compaction, scrubbing, tiering, healing, moves and catch-up have read and written.",
+        "Bytes that compaction, scrubbing, tiering, healing and moves between directories have read and written. Replication is not included, even for a replica that catches up.",
         |status| status.background_bytes as f64,
     ),
 ];

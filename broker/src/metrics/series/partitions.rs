@@ -170,6 +170,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     partition_counts(all.len(), &led, out);
     traffic(scrape, &topics, out);
+    replicated_bytes(scrape, out);
     replication(scrape, out);
 }
 
@@ -233,12 +234,14 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
     all
 }
 
+/// Returns both names of one of Kafka's `BrokerTopicMetrics`.
+fn counter(name: &str) -> String {
+    format!(
+        "kafka_server_brokertopicmetrics_{name}_total kafka_server_brokertopicmetrics_{name}persec"
+    )
+}
+
 fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Exposition) {
-    let counter = |name: &str| {
-        format!(
-            "kafka_server_brokertopicmetrics_{name}_total kafka_server_brokertopicmetrics_{name}persec"
-        )
-    };
     for (index, (name, help)) in TOPIC_METRICS.into_iter().enumerate() {
         out.many(
             &counter(name),
@@ -272,6 +275,35 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
         "Number of replicated records that were converted from message format v0 or v1.",
         scrape.tally(ProcessMetric::ReplicaConversions),
     );
+}
+
+fn replicated_bytes(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let received = scrape.window.now.received_from_leaders;
+    let sent = scrape.window.now.sent_to_followers;
+    for (name, help, bytes) in [
+        (
+            "replicationbytesin",
+            "Bytes of record batches received from leaders, including those of reassignments.",
+            received.total,
+        ),
+        (
+            "replicationbytesout",
+            "Bytes of record batches sent to followers, including those of reassignments.",
+            sent.total,
+        ),
+        (
+            "reassignmentbytesin",
+            "Bytes of record batches received for replicas that a reassignment is adding to this broker.",
+            received.reassignment,
+        ),
+        (
+            "reassignmentbytesout",
+            "Bytes of record batches sent to replicas that a reassignment is adding.",
+            sent.reassignment,
+        ),
+    ] {
+        out.one(&counter(name), help, bytes as f64);
+    }
 }
 
 fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
