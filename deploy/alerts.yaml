@@ -147,6 +147,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.consumergroup }} has a growing lag on {{ $labels.topic }}"}
+      - alert: GroupMissesRecords
+        expr: deriv(millrace_consumergroup_missed_records{job="millrace"}[30m]) > 0 and on (instance, consumergroup) kafka_consumergroup_members{job="millrace"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "records are deleted before {{ $labels.consumergroup }} has consumed them"}
       - alert: TierFails
         expr: rate(kafka_server_brokertopicmetrics_remotecopyerrors_total{job="millrace"}[5m]) + rate(kafka_server_brokertopicmetrics_remotefetcherrors_total{job="millrace"}[5m]) > 0
         for: 15m

@@ -3,20 +3,8 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
-
-const SUFFIXES: [(&str, f64); 10] = [
-    ("kib", 1024.0),
-    ("mib", 1_048_576.0),
-    ("gib", 1_073_741_824.0),
-    ("kb", 1e3),
-    ("mb", 1e6),
-    ("gb", 1e9),
-    ("k", 1e3),
-    ("m", 1e6),
-    ("g", 1e9),
-    ("b", 1.0),
-];
+use anyhow::{Context as _, Result, bail};
+use config::units::{Prefixes, parse_seconds, parse_size};
 
 /// A rate of the whole load.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -62,37 +50,13 @@ pub(crate) fn whole(text: &str) -> Result<u64> {
 
 /// `1.5k` and the like; not negative.
 pub(crate) fn quantity(text: &str) -> Result<f64> {
-    let invalid = || anyhow!("'{text}' is no number such as 1000, 200k or 16KiB");
-    let lower = text.trim().to_ascii_lowercase().replace('_', "");
-    let mut suffixes = SUFFIXES.iter();
-    let found = suffixes.find_map(|(suffix, factor)| {
-        let number = lower.strip_suffix(suffix)?;
-        Some((number.trim_end().to_owned(), *factor))
-    });
-    let (number, factor) = found.unwrap_or((lower, 1.0));
-    let number: f64 = number.parse().map_err(|_| invalid())?;
-    if !number.is_finite() || number < 0.0 {
-        return Err(invalid());
-    }
-    Ok(number * factor)
+    parse_size(text, Prefixes::Decimal)
+        .with_context(|| format!("'{text}' is no number such as 1000, 200k or 16KiB"))
 }
 
 /// `20s`, `500ms`, `2m`, `1h`, or seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration> {
-    let invalid = || anyhow!("'{text}' is no time such as 500ms, 20s, 2m or 1h");
-    let text = text.trim();
-    let unit_at = text.find(|c: char| c.is_ascii_alphabetic());
-    let (number, unit) = text.split_at(unit_at.unwrap_or(text.len()));
-    let factor = match unit {
-        "us" => 1e-6,
-        "ms" => 1e-3,
-        "s" | "" => 1.0,
-        "m" | "min" => 60.0,
-        "h" => 3600.0,
-        _ => return Err(invalid()),
-    };
-    let number: f64 = number.trim().parse().map_err(|_| invalid())?;
-    Duration::try_from_secs_f64(number * factor).map_err(|_| invalid())
+    parse_seconds(text).with_context(|| format!("'{text}' is no time such as 500ms, 20s, 2m or 1h"))
 }
 
 pub(crate) fn positive_duration(text: &str) -> Result<Duration> {
@@ -156,7 +120,7 @@ mod tests {
                 "{text}"
             );
         }
-        for text in ["", "-1s", "1d", "s"] {
+        for text in ["", "-1s", "1x", "s"] {
             assert!(duration(text).is_err(), "{text}");
         }
     }

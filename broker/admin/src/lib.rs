@@ -9,9 +9,13 @@
 pub mod broker_status;
 pub mod cluster;
 pub mod consumers;
+pub mod group_report;
+pub mod group_views;
+pub mod lag;
 pub mod package;
 pub mod partial;
 pub mod records;
 pub mod sizes;
 pub mod text;
+pub mod topic_summary;
 pub mod views;

@@ -21,6 +21,8 @@ pub struct Size {
     pub bytes: u64,
     /// Of all replicas.
     pub replicated_bytes: u64,
+    /// Whether any replica has reported its size.
+    pub is_counted: bool,
 }
 
 impl Size {
@@ -28,6 +30,7 @@ impl Size {
         partitions.values().fold(Self::default(), |sum, size| Self {
             bytes: sum.bytes.saturating_add(size.bytes),
             replicated_bytes: sum.replicated_bytes.saturating_add(size.replicated_bytes),
+            is_counted: sum.is_counted || size.is_counted,
         })
     }
 }
@@ -80,6 +83,7 @@ pub fn of_partitions(
                 {
                     if let Some(size) = partitions.get_mut(&replica.partition_index) {
                         let bytes = u64::try_from(replica.partition_size).unwrap_or(0);
+                        size.is_counted = true;
                         size.bytes = size.bytes.max(bytes);
                         size.replicated_bytes = size.replicated_bytes.saturating_add(bytes);
                     }

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use anyhow::{Context as _, Result, anyhow};
 use chrono::{DateTime, NaiveDateTime, SecondsFormat};
 use config::address::RawAddress;
+use config::units::parse_duration;
 
 /// Parses `host:port`, optionally prefixed with a listener name.
 pub fn address(text: &str) -> Result<(String, u16)> {
@@ -41,7 +42,7 @@ pub fn time_ms(text: &str) -> Result<i64> {
 /// Like [`time_ms`], but also takes a date alone, a time without seconds, a space before the time, and an age such as `-1h30m`.
 pub(crate) fn point_in_time(text: &str, now_ms: i64) -> Option<i64> {
     if let Some(age) = text.strip_prefix('-') {
-        let age = humantime::parse_duration(age).ok()?;
+        let age = parse_duration(age)?;
         return now_ms.checked_sub(age.as_millis().try_into().ok()?);
     }
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));

@@ -1,23 +1,17 @@
 //! Cluster state as tables, shared by the command line and the console. Shell.
 
-use std::time::Duration;
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
+use config::units::value_with_unit;
 use protocol::list_offsets::{EARLIEST, LATEST};
-use runtime::clock;
+use protocol::messages::MetadataResponseTopic;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
 use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
-use crate::cluster::groups::Progress;
 use crate::cluster::limits::{MemoryLimit, check_repetition, row_bytes};
 use crate::cluster::offsets::Offsets;
-
-/// The group list omits lags above this many groups, because each lag takes two requests.
-const GROUPS_WITH_LAG_MAX: usize = 200;
-/// A call with a deadline spends at most this long on lags, and lists the remaining groups without them.
-const LAGS_TIME: Duration = Duration::from_secs(3);
+use crate::cluster::record_deletion::DeletionPlan;
 
 #[derive(Debug)]
 pub struct Table {
@@ -35,7 +29,7 @@ impl Table {
     }
 
     /// Fails at the row that exceeds the limit.
-    fn within(
+    pub fn within(
         memory: MemoryLimit,
         columns: &'static [&'static str],
         rows: impl IntoIterator<Item = Value>,
@@ -82,23 +76,35 @@ pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
     ))
 }
 
+pub(crate) struct PartitionCounts {
+    /// Of the first partition.
+    pub(crate) replicas: Option<usize>,
+    pub(crate) under_replicated: usize,
+    pub(crate) offline: usize,
+}
+
+impl PartitionCounts {
+    pub(crate) fn of(topic: &MetadataResponseTopic) -> Self {
+        let all = || topic.partitions.iter();
+        Self {
+            replicas: all().next().map(|partition| partition.replica_nodes.len()),
+            under_replicated: all()
+                .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
+                .count(),
+            offline: all().filter(|partition| partition.leader_id < 0).count(),
+        }
+    }
+}
+
 pub fn topics(cluster: &mut Cluster) -> Result<Table> {
     let rows = cluster.all_topics()?.into_iter().map(|(name, topic)| {
-        let all = &topic.partitions;
-        let under_replicated = all
-            .iter()
-            .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
-            .count();
-        let offline = all
-            .iter()
-            .filter(|partition| partition.leader_id < 0)
-            .count();
+        let counts = PartitionCounts::of(&topic);
         json!([
             name,
-            all.len(),
-            all.first().map(|partition| partition.replica_nodes.len()),
-            under_replicated,
-            offline
+            topic.partitions.len(),
+            counts.replicas,
+            counts.under_replicated,
+            counts.offline
         ])
     });
     Table::within(
@@ -162,79 +168,28 @@ pub fn configs(
     ))
 }
 
-pub fn groups(cluster: &mut Cluster) -> Result<Table> {
-    let groups = cluster.groups()?;
-    let deadline = cluster.deadline;
-    cluster.deadline = deadline.map(|end| end.min(clock::monotonic() + LAGS_TIME));
-    let rows = groups.iter().map(|group| {
-        // a principal that may list a group is not necessarily authorized to read its offsets
-        let progress = (groups.len() <= GROUPS_WITH_LAG_MAX)
-            .then(|| cluster.progress(&group.group_id, &[]).ok())
-            .flatten();
-        let lag = progress.and_then(|partitions| {
-            partitions
-                .values()
-                .filter_map(Progress::lag)
-                .reduce(i64::saturating_add)
-        });
-        json!([group.group_id, group.group_type, group.group_state, lag])
+/// Adds a column with the sizes and times of a table of [`configs`] in their units.
+pub fn with_units(configs: Table) -> Table {
+    let rows = configs.rows.into_iter().map(|row| {
+        let setting = row[0].as_str().zip(row[1].as_str());
+        let with_unit = setting.and_then(|(name, value)| value_with_unit(name, value));
+        json!([row[0], row[1], row[2], with_unit])
     });
-    let table = Table::new(&["group", "type", "state", "lag"], rows);
-    cluster.deadline = deadline;
-    Ok(table)
+    Table::new(&["setting", "value", "source", "with_unit"], rows)
 }
 
-pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
-    let group = cluster.group(name)?;
-    let progress = cluster.progress(name, group.as_ref().map_or(&[], |group| &group.members))?;
-    if group.is_none() && progress.is_empty() {
-        return share_group(cluster, name);
-    }
-    let rows = progress.iter().map(|((topic, index), row)| {
-        let (client, host) = row
-            .member
-            .map(|member| (&member.client_id, &member.host))
-            .unzip();
+pub fn record_deletion(plan: &DeletionPlan) -> Table {
+    let rows = plan.iter().map(|((topic, index), offsets)| {
         json!([
             topic,
             index,
-            row.committed,
-            row.end,
-            row.lag(),
-            client,
-            host
+            offsets.start,
+            offsets.end,
+            offsets.end - offsets.start
         ])
     });
-    Ok(Table::new(
-        &[
-            "topic",
-            "partition",
-            "committed",
-            "end",
-            "lag",
-            "client",
-            "host",
-        ],
-        rows,
-    ))
-}
-
-fn share_group(cluster: &mut Cluster, name: &str) -> Result<Table> {
-    // the request fails for other kinds of groups, and on brokers without share groups
-    let offsets = cluster.share_offsets(name).unwrap_or_default();
-    ensure!(!offsets.is_empty(), "there is no consumer group {name:?}");
-    let rows = offsets.iter().map(|((topic, index), partition)| {
-        let known = |number: i64| (partition.error_code == 0 && number >= 0).then_some(number);
-        json!([
-            topic,
-            index,
-            known(partition.start_offset),
-            known(partition.lag)
-        ])
-    });
-    Table::within(
-        cluster.memory,
-        &["topic", "partition", "start", "lag"],
+    Table::new(
+        &["topic", "partition", "start", "new_start", "deleted"],
         rows,
     )
 }

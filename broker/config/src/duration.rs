@@ -1,4 +1,4 @@
-//! Parses ISO 8601 durations. Pure.
+//! Parses the ISO 8601 durations of Kafka's settings and scripts. Pure; `units` has Millrace's own form.
 
 use std::time::Duration;
 

@@ -51,6 +51,7 @@ pub mod throttled;
 pub mod tiering;
 pub mod topic;
 pub mod transactions;
+pub mod units;
 
 pub use effective::Settings;
 

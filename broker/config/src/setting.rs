@@ -5,6 +5,8 @@
 
 use std::fmt;
 
+use crate::units::setting_number;
+
 /// A configuration type of the protocol; the numbers are those of `DescribeConfigs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -178,7 +180,7 @@ impl Setting {
 
     fn check_integer(&self, text: &str, min: i64, max: i64) -> Result<(), String> {
         let Some(number) = parse_integer(self, text) else {
-            let hint = number_with_unit(self.name, text)
+            let hint = setting_number(self.name, text)
                 .map(|number| format!("; write {number}"))
                 .unwrap_or_default();
             return Err(format!("expected {}{hint}", self.expectation()));
@@ -271,50 +273,8 @@ pub(crate) fn parse_integer(setting: &Setting, text: &str) -> Option<i64> {
     let text = text.trim();
     match text.parse::<i64>() {
         Ok(number) => Some(number),
-        Err(_) if setting.takes_units() => number_with_unit(setting.name, text),
+        Err(_) if setting.takes_units() => setting_number(setting.name, text),
         Err(_) => None,
-    }
-}
-
-/// Converts a value such as `64MiB` or `7d` to the unit that the setting's name implies.
-fn number_with_unit(name: &str, text: &str) -> Option<i64> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at(digits);
-    let number: i64 = number.parse().ok()?;
-    let unit = unit.trim();
-    let last = name.rsplit('.').next()?;
-    let (numerator, denominator) = match last {
-        "ms" => (duration_unit_ms(unit)?, 1),
-        "seconds" => (duration_unit_ms(unit)?, 1000),
-        "minutes" => (duration_unit_ms(unit)?, 60_000),
-        "hours" => (duration_unit_ms(unit)?, 3_600_000),
-        _ if name.contains("bytes") || name.contains("buffer") => (size_unit(unit)?, 1),
-        _ => return None,
-    };
-    let product = number.checked_mul(numerator)?;
-    (product % denominator == 0).then(|| product / denominator)
-}
-
-fn duration_unit_ms(unit: &str) -> Option<i64> {
-    match unit {
-        "ms" => Some(1),
-        "s" => Some(1000),
-        "m" | "min" => Some(60_000),
-        "h" => Some(3_600_000),
-        "d" => Some(86_400_000),
-        _ => None,
-    }
-}
-
-/// The bytes of a unit such as `MiB`. Every unit is binary.
-pub fn size_unit(unit: &str) -> Option<i64> {
-    match unit.to_ascii_lowercase().as_str() {
-        "b" => Some(1),
-        "k" | "kb" | "kib" => Some(1 << 10),
-        "m" | "mb" | "mib" => Some(1 << 20),
-        "g" | "gb" | "gib" => Some(1 << 30),
-        "t" | "tb" | "tib" => Some(1 << 40),
-        _ => None,
     }
 }
 

@@ -1,9 +1,10 @@
 // The pages, by the first part of their address. Those that are only a table are defined here.
+import { callApi } from "./api.js";
 import { groupPage } from "./group.js";
 import { healthPage } from "./health.js";
 import { loadPage } from "./load.js";
-import { heading } from "./parts.js";
-import { tableCard } from "./table.js";
+import { card, heading, loading } from "./parts.js";
+import { filteredTable, tableCard } from "./table.js";
 import { topicPage } from "./topic.js";
 import { topicsPage } from "./topics.js";
 
@@ -19,6 +20,16 @@ function brokerPage({ path: [id], filters }) {
   return [heading(`Settings of broker ${id}`), tableCard({ configs: ["broker", id] }, filters)];
 }
 
+/** @type {Page} */
+function aclsPage({ filters }) {
+  const load = async () => {
+    const acls = await callApi("acls");
+    const whenEmpty = acls.disabled ? "The cluster has no authorizer, so every user may do everything." : "There are no ACLs.";
+    return [filteredTable(acls, filters, whenEmpty)];
+  };
+  return [heading("ACLs"), card("", loading(load))];
+}
+
 export const PAGES = new Map([
   ["overview", healthPage],
   ["load", loadPage],
@@ -27,7 +38,7 @@ export const PAGES = new Map([
   ["topic", topicPage],
   ["groups", tablePage("Groups", "groups", "There is no group that you may describe.")],
   ["group", groupPage],
-  ["acls", tablePage("ACLs", "acls", "There are no ACLs.")],
+  ["acls", aclsPage],
   ["quotas", tablePage("Quotas", "quotas", "There are no quotas.")],
   ["log-dirs", tablePage("Log directories", "log-dirs", "There are no log directories.")],
 ]);

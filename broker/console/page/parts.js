@@ -50,6 +50,12 @@ export const unreachableBrokers = ({ unreachable = [] }) => unreachable.map((rea
 /** A figure with its label. @param {string} label @param {string} value @param {Tone} tone */
 export const tile = (label, value, tone = "neutral") => box(`tile ${tone}`, element("strong", {}, value), faint(label));
 
+/** @param {string[]} names @param {string} current @param {(name: string) => string} addressOf */
+export function tabs(names, current, addressOf) {
+  const links = names.map((name) => element("a", { href: addressOf(name), ariaCurrent: name === current ? "page" : null }, name));
+  return element("nav", { className: "tabs" }, ...links);
+}
+
 /** A placeholder that is replaced by the content, or by the reason why there is none. @param {() => Promise<Child[]>} load */
 export function loading(load) {
   const placeholder = box("", note("Loading…"));

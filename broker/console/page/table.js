@@ -32,6 +32,12 @@ function content(column, value) {
   return column.endsWith("_bytes") ? bytes(value) : count(value);
 }
 
+/** The cells of the first row, by column. @param {Table} table @returns {Record<string, any>} */
+export const firstRow = ({ columns, rows }) => Object.fromEntries(columns.map((column, index) => [column, rows[0][index]]));
+
+/** @param {Table} table @returns {Table} */
+export const withoutFirstColumn = ({ columns, rows }) => ({ columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) });
+
 /** The class of each column's cells. @param {Table} table */
 function alignments({ columns, rows }) {
   const isQuantity = (/** @type {number} */ index) => !IDS.includes(columns[index]) && rows.some((row) => typeof row[index] === "number");

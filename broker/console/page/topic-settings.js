@@ -1,9 +1,9 @@
-// A topic's settings, and its deletion.
+// A topic's settings, and the deletion of its records or of itself.
 import { callApi, mayWrite } from "./api.js";
-import { field, form } from "./forms.js";
-import { card, note } from "./parts.js";
+import { field, form, numberOrNull } from "./forms.js";
+import { box, card, note } from "./parts.js";
 import { address, navigate } from "./route.js";
-import { tableCard } from "./table.js";
+import { plainTable, tableCard } from "./table.js";
 
 /** @param {string} topic */
 function changeCard(topic) {
@@ -13,7 +13,28 @@ function changeCard(topic) {
     navigate();
   };
   const fields = [field("Setting", "name", { required: true }), field("Value", "value", { placeholder: "default" })];
-  return card("Change a setting", form(fields, { Set: set }));
+  return card("Change a setting", note("A size or a time may have a unit, as in 10GiB or 7d."), form(fields, { Set: set }));
+}
+
+/** @param {string} topic */
+function deleteRecordsCard(topic) {
+  const preview = box("");
+  /** @param {Record<string, string>} values */
+  const showPlan = async ({ before, partition }) => {
+    preview.replaceChildren();
+    const plan = await callApi({ "plan-record-deletion": { topic, before, partition: numberOrNull(partition) } });
+    // Only the records of the preview are deleted, although `end` or an age may mean more by now.
+    const apply = async () => {
+      for (const [, index, , newStart, deleted] of plan.rows) {
+        if (deleted) await callApi({ change: { "delete-records": { topic, partition: index, before: String(newStart) } } });
+      }
+      navigate(address(["topic", topic, "Partitions"]));
+    };
+    preview.replaceChildren(plainTable(plan), form([], { "Delete records": apply }, "dangerous"));
+  };
+  const fields = [field("Before", "before", { required: true }), field("Only in partition", "partition", { type: "number", min: "0", placeholder: "all" })];
+  const help = note("Before end, an offset, the last N offsets (-N), an age such as -7d, or a UTC time such as 2026-01-31T12:00:00. They cannot be recovered.");
+  return card("Delete the oldest records", help, form(fields, { Preview: showPlan }), preview);
 }
 
 /** @param {string} topic */
@@ -31,5 +52,5 @@ function deleteCard(topic) {
 /** @type {import("./route.js").Page} */
 export function settingsTab({ path: [topic], filters }) {
   const settings = tableCard({ configs: ["topic", topic] }, filters);
-  return mayWrite() ? [changeCard(topic), settings, deleteCard(topic)] : [settings];
+  return mayWrite() ? [changeCard(topic), settings, deleteRecordsCard(topic), deleteCard(topic)] : [settings];
 }

@@ -6,13 +6,17 @@ use std::time::Duration;
 
 use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
+use admin::cluster::error::BrokerError;
 use admin::cluster::limits::MemoryLimit;
+use admin::cluster::record_deletion::DeletionPlan;
 use admin::partial::from_reachable_brokers;
 use admin::records::producer::Producer;
-use admin::{consumers, sizes, views};
+use admin::{consumers, group_views, sizes, topic_summary, views};
 use anyhow::{Context as _, anyhow};
 use client::{ConnectionError, Credentials};
+use config::units::plain_value;
 use hyper::StatusCode;
+use protocol::error_code::ErrorCode;
 use runtime::clock;
 use sasl::{Mechanism, Secret};
 use schemas::{Decoder, Decoding};
@@ -83,10 +87,12 @@ enum Call {
     Quotas,
     LogDirs,
     Partitions(Name),
+    TopicSummary(Name),
     Group(Name),
     Configs(Kind, Name),
     Messages(Search),
     PlanReset(Reset),
+    PlanRecordDeletion(RecordDeletion),
     Health,
     Shards,
     Load,
@@ -120,9 +126,19 @@ enum Change {
     Write {
         topic: Name,
         key: Option<String>,
-        value: String,
+        #[serde(deserialize_with = "Option::deserialize")]
+        value: Option<String>,
+        partition: Option<u32>,
     },
     Reset(Reset),
+    DeleteRecords(RecordDeletion),
+}
+
+#[derive(Deserialize)]
+struct RecordDeletion {
+    topic: Name,
+    partition: Option<i32>,
+    before: String,
 }
 
 #[derive(Deserialize)]
@@ -248,24 +264,49 @@ fn execute(
         Call::Change(change) => change.apply(cluster).map(|()| Value::Null)?,
         Call::Brokers => views::brokers(cluster)?.into(),
         Call::Topics => views::topics(cluster)?.into(),
-        Call::Groups => from_reachable_brokers(cluster, views::groups)?,
-        Call::Acls => views::acls(cluster)?.into(),
+        Call::Groups => from_reachable_brokers(cluster, group_views::list)?,
+        Call::Acls => acls(cluster)?,
         Call::Quotas => views::quotas(cluster)?.into(),
         Call::LogDirs => views::log_dirs(cluster)?.into(),
         Call::Partitions(topic) => {
             from_reachable_brokers(cluster, |cluster| views::partitions(cluster, &topic.0))?
         }
+        Call::TopicSummary(topic) => from_reachable_brokers(cluster, |cluster| {
+            topic_summary::table(cluster, &[topic.0], true)
+        })?,
         Call::Consumers(topic) => from_reachable_brokers(cluster, |cluster| {
             consumers::table(cluster, topic.as_ref().map(Name::as_str))
         })?,
         Call::Sizes(topic) => sizes::table(cluster, topic.as_ref().map(Name::as_str))?,
         Call::Group(group) => {
-            from_reachable_brokers(cluster, |cluster| views::group(cluster, &group.0))?
+            from_reachable_brokers(cluster, |cluster| group_views::all(cluster, &group.0))?
         }
-        Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true)?.into(),
+        Call::Configs(kind, name) => {
+            views::with_units(views::configs(cluster, kind, &name.0, true)?).into()
+        }
+        Call::PlanRecordDeletion(deletion) => {
+            views::record_deletion(&deletion.plan(cluster)?).into()
+        }
         Call::PlanReset(reset) => views::offsets(&reset.plan(cluster)?).into(),
     };
     Ok(Output::Json(value))
+}
+
+/// Without an authorizer the table is empty, and its field `disabled` is true.
+fn acls(cluster: &mut Cluster) -> anyhow::Result<Value> {
+    match views::acls(cluster) {
+        Err(error) if BrokerError::code_of(&error) == Some(ErrorCode::SecurityDisabled) => {
+            Ok(json!({"columns": [], "rows": [], "disabled": true}))
+        }
+        table => table.map(Value::from),
+    }
+}
+
+impl RecordDeletion {
+    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<DeletionPlan> {
+        let before = self.before.parse()?;
+        cluster.plan_record_deletion(&self.topic.0, self.partition.as_slice(), before)
+    }
 }
 
 impl Reset {
@@ -284,20 +325,32 @@ impl Change {
                 replicas,
             } => cluster.create_topic(&topic.0, (partitions, replicas), Vec::new(), &[]),
             Self::DeleteTopic(topic) => cluster.delete_topics(vec![topic.0]),
-            Self::SetConfig { topic, name, value } => cluster.alter_configs(
-                Kind::Topic,
-                &topic.0,
-                [(name.0, value.map(|value| value.0))],
-            ),
+            Self::SetConfig { topic, name, value } => {
+                let value = value.map(|value| plain_value(&name.0, &value.0));
+                cluster.alter_configs(Kind::Topic, &topic.0, [(name.0, value)])
+            }
+            Self::DeleteRecords(deletion) => {
+                let mut plan = deletion.plan(cluster)?;
+                let failures = cluster.apply_record_deletion(&mut plan);
+                failures.into_iter().next().map_or(Ok(()), Err)
+            }
             Self::Reset(reset) => {
                 let plan = reset.plan(cluster)?;
                 cluster.commit(&reset.group.0, None, &plan)
             }
-            Self::Write { topic, key, value } => {
+            Self::Write {
+                topic,
+                key,
+                value,
+                partition,
+            } => {
                 let mut producer = Producer::new(cluster, &topic.0)?;
+                if let Some(index) = partition {
+                    producer.choose_partition(index)?;
+                }
                 producer.add(
                     key.as_ref().map(String::as_bytes),
-                    Some(value.as_bytes()),
+                    value.as_ref().map(String::as_bytes),
                     &[],
                 );
                 producer.flush(cluster).map(drop)

@@ -9,6 +9,7 @@ use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
 use metadata::acls::Operation::Describe;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
+use protocol::list_offsets::LATEST;
 use protocol::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as RequestedTopic,
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
@@ -21,7 +22,7 @@ use protocol::types::Uuid;
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::group_coordinator;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::list_offsets::high_watermarks;
+use crate::api::list_offsets::leader_offsets;
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
@@ -137,7 +138,7 @@ async fn positions(
             .collect(),
     )
     .await;
-    let ends = high_watermarks(shard, ids.into_iter()).await;
+    let ends = leader_offsets(shard, ids.into_iter(), LATEST).await;
     let positions = states.into_iter().map(|(ShareKey { id, .. }, state)| {
         let state = match state {
             Ok(state) => state,

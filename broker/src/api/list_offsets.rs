@@ -199,14 +199,15 @@ fn check(
     Ok(PartitionId::new(topic, requested.partition_index))
 }
 
-/// Gets the high watermarks of partitions from their leaders, local or remote. Partitions whose leader returns none
-/// are omitted.
-pub(crate) async fn high_watermarks(
+/// Gets the offsets of partitions at `EARLIEST` or `LATEST` from their leaders, local or remote. Partitions whose leader
+/// returns none are omitted.
+pub(crate) async fn leader_offsets(
     shard: &Rc<Shard>,
     ids: impl Iterator<Item = PartitionId>,
+    timestamp: i64,
 ) -> BTreeMap<PartitionId, i64> {
     let image = shard.image();
-    let mut watermarks = BTreeMap::new();
+    let mut offsets = BTreeMap::new();
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
     for id in ids {
         if let Some(partition) = image
@@ -216,20 +217,23 @@ pub(crate) async fn high_watermarks(
             by_leader.entry(partition.leader).or_default().push(id);
         }
     }
-    let latest = |id: &PartitionId| ListOffsetsPartition {
+    let query_for = |id: &PartitionId| ListOffsetsPartition {
         partition_index: id.index,
         current_leader_epoch: -1,
-        timestamp: LATEST,
+        timestamp,
         ..Default::default()
     };
     let own = by_leader
         .remove(&shard.settings.node_id)
         .unwrap_or_default();
-    let queries = own
-        .iter()
-        .map(|id| (*id, (latest(id), Isolation::ReadUncommitted, Access::Read)));
+    let queries = own.iter().map(|id| {
+        (
+            *id,
+            (query_for(id), Isolation::ReadUncommitted, Access::Read),
+        )
+    });
     let found = query_owners(shard, queries.collect(), lookup_local).await;
-    watermarks.extend(
+    offsets.extend(
         own.into_iter()
             .zip(found)
             .filter_map(|(id, found)| Some((id, found.ok()?.offset))),
@@ -237,7 +241,7 @@ pub(crate) async fn high_watermarks(
     for (leader, ids) in by_leader.range(0..) {
         let requested = ids
             .iter()
-            .filter_map(|id| Some((&image.topic_by_id(id.topic_id)?.name, latest(id))));
+            .filter_map(|id| Some((&image.topic_by_id(id.topic_id)?.name, query_for(id))));
         let request = ListOffsetsRequest {
             replica_id: -1,
             topics: by_key(requested, |name, partitions| ListOffsetsTopic {
@@ -255,7 +259,7 @@ pub(crate) async fn high_watermarks(
                 .partitions
                 .iter()
                 .filter(|partition| partition.error_code == 0);
-            watermarks.extend(succeeded.filter_map(|partition| {
+            offsets.extend(succeeded.filter_map(|partition| {
                 Some((
                     PartitionId::new(image.topic(&topic.name)?.id, partition.partition_index),
                     partition.offset,
@@ -263,7 +267,7 @@ pub(crate) async fn high_watermarks(
             }));
         }
     }
-    watermarks
+    offsets
 }
 
 async fn lookup_all(

@@ -12,6 +12,7 @@ use coordinator::group::describe::GroupSummary;
 use foldhash::HashMap;
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::histogram::DurationHistogram;
@@ -22,7 +23,7 @@ use storage::scheduler::SchedulerStatus;
 use storage::store::WriteCounts;
 
 use crate::api::describe_share_group_offsets;
-use crate::api::list_offsets::high_watermarks;
+use crate::api::list_offsets::leader_offsets;
 use crate::maintenance::compaction::CleanerStatus;
 use crate::metrics::meters::{CLIENTS_MAX, TopicCounts, truncate_name};
 use crate::metrics::totals::ShardCounters;
@@ -90,6 +91,7 @@ pub(super) struct ShardSnapshot {
     pub(super) group_states: BTreeMap<&'static str, usize>,
     /// High watermarks of partitions that this shard's groups consume and other brokers lead.
     pub(super) remote_high_watermarks: BTreeMap<PartitionId, i64>,
+    pub(super) remote_start_offsets: BTreeMap<PartitionId, i64>,
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
     pub(super) dead_letters: CountsByGroup,
     pub(super) software: HashMap<[String; 2], u64>,
@@ -204,13 +206,16 @@ async fn add_groups(shard: &Rc<Shard>, snapshot: &mut ShardSnapshot) {
         pieces.spend(coordinator.peek(Groups::len)).await;
         let mut last = None;
         while (has_members || offsets_left > 0)
-            && let Some(mut group) = coordinator
-                .peek(|groups| groups.summary_after(last.as_deref(), has_members, offsets_left))
+            && let Some(mut group) = coordinator.peek(|groups| {
+                groups.summary_after(last.as_deref(), has_members, offsets_left, &image)
+            })
         {
-            offsets_left = offsets_left.saturating_sub(group.offsets.len().max(1));
-            let consumed = group.offsets.iter().map(|offset| offset.0);
+            let partitions = group.offsets.len() + group.uncommitted.len();
+            offsets_left = offsets_left.saturating_sub(partitions.max(1));
+            let committed = group.offsets.iter().map(|offset| offset.0);
+            let consumed = committed.chain(group.uncommitted.iter().copied());
             remotely_led.extend(consumed.filter(is_remotely_led));
-            pieces.spend(2 + group.offsets.len()).await;
+            pieces.spend(2 + partitions).await;
             let id = mem::take(&mut group.listed.group_id);
             group.listed.group_id = truncate_name(&id).to_owned();
             group.listed.protocol_type = String::new();
@@ -222,7 +227,9 @@ async fn add_groups(shard: &Rc<Shard>, snapshot: &mut ShardSnapshot) {
         }
     }
     let remote_queries = async {
-        snapshot.remote_high_watermarks = high_watermarks(shard, remotely_led.into_iter()).await;
+        let offsets_at = |timestamp| leader_offsets(shard, remotely_led.iter().copied(), timestamp);
+        snapshot.remote_start_offsets = offsets_at(EARLIEST).await;
+        snapshot.remote_high_watermarks = offsets_at(LATEST).await;
         for id in share_groups {
             let lags = describe_share_group_offsets::lags(shard, &id).await;
             snapshot

@@ -2,10 +2,11 @@
 
 use std::fmt::{Display, Write as _};
 use std::iter;
+use std::time::Duration;
 
 use admin::text::{join, number};
 use anyhow::{Context as _, Result, ensure};
-use config::duration;
+use config::units::{parse_duration, parse_seconds, plain_value};
 use host::escape::{escaped, needs_escape};
 
 /// A table that would be larger than this with every column aligned is aligned up to [`CAPPED_WIDTH`] only.
@@ -15,6 +16,13 @@ const CAPPED_WIDTH: usize = 256;
 pub(crate) fn pair(text: &str) -> Result<(String, String)> {
     let (name, value) = text.split_once('=').context("expected name=value")?;
     Ok((name.trim().to_owned(), value.to_owned()))
+}
+
+/// Like [`pair`], but converts a size or a time with a unit to the number that brokers expect.
+pub(crate) fn config_pair(text: &str) -> Result<(String, String)> {
+    let (name, value) = pair(text)?;
+    let value = plain_value(&name, &value);
+    Ok((name, value))
 }
 
 /// Parses a list such as `a=1,b=[2,3]`.
@@ -38,6 +46,22 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
     parts.map(|part| pair(part).map(bare)).collect()
 }
 
+pub(crate) fn duration(text: &str) -> Result<Duration> {
+    parse_duration(text).context("expected a duration such as 90s or 15m")
+}
+
+/// Parses a whole number of seconds, which may be written with a unit.
+pub(crate) fn seconds<T: TryFrom<u64>>(text: &str) -> Result<T> {
+    let time = parse_seconds(text).filter(|time| time.subsec_nanos() == 0);
+    time.and_then(|time| time.as_secs().try_into().ok())
+        .context("expected whole seconds, such as 90 or 2m")
+}
+
+pub(crate) fn positive_seconds<T: TryFrom<u64>>(text: &str) -> Result<T> {
+    ensure!(seconds::<u64>(text)? > 0, "expected at least one second");
+    seconds(text)
+}
+
 /// ISO 8601, with whole numbers only: `P1DT2H30M`.
 pub(crate) fn duration_ms(text: &str) -> Result<i64> {
     const EXPECTED: &str = "expected a duration such as P1DT2H30M";
@@ -47,7 +71,7 @@ pub(crate) fn duration_ms(text: &str) -> Result<i64> {
         ensure!(amount.bytes().all(|byte| byte.is_ascii_digit()), EXPECTED);
         number::<u32>(amount)?;
     }
-    duration::parse_ms(&text).context(EXPECTED)
+    config::duration::parse_ms(&text).context(EXPECTED)
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {

@@ -49,7 +49,7 @@ def test_commands_name_an_offline_partition(cluster, shell):
     wait_until(lambda: shell.column("topic list", "offline")[-1] == 1, "the partition is offline")
     assert shell.column("topic describe orders", "end") == [1, None]
     for options in ("--last 5", "--until end"):
-        assert shell.fails(f"consume orders {options}", "were not read: 1") == b"kept\n"
-    assert shell.fails("consume orders -p 1 --until end", "were not read: 1") == b""
+        assert shell.fails(f"consume orders {options}", "were not read: orders-1") == b"kept\n"
+    assert shell.fails("consume orders -p 1 --until end", "were not read: orders-1") == b""
     shell.fails("group reset billing --to start", '"orders-1" have no leader')
     assert shell.run("consume orders -n 1") == "kept\n"

@@ -7,6 +7,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
+use protocol::messages::streams_group_describe_response::{DescribedGroup, Member};
 
 use crate::cluster::TopicPartition;
 use crate::cluster::limits::{MemoryLimit, check_repetition};
@@ -57,6 +58,25 @@ impl Assignment {
             }
         }
         Self(all)
+    }
+
+    /// The partitions that the active tasks of a member of a streams group read.
+    pub fn of_active_tasks(group: &DescribedGroup, member: &Member) -> Self {
+        let topology = group.topology.iter();
+        let subtopologies = topology.flat_map(|topology| topology.subtopologies.iter().flatten());
+        let mut topics = Vec::new();
+        for part in subtopologies {
+            let tasks = member.assignment.active_tasks.iter();
+            for tasks in tasks.filter(|tasks| tasks.subtopology_id == part.subtopology_id) {
+                let repartitioned = part
+                    .repartition_source_topics
+                    .iter()
+                    .map(|topic| &topic.name);
+                let inputs = part.source_topics.iter().chain(repartitioned);
+                topics.extend(inputs.map(|topic| (topic.clone(), tasks.partitions.clone())));
+            }
+        }
+        Self::new(topics)
     }
 
     /// Decodes a classic member's assignment. It is empty if the member is not a consumer.

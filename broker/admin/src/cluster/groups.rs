@@ -59,6 +59,7 @@ pub struct Progress<'a> {
 }
 
 impl Progress<'_> {
+    /// As Kafka's scripts print it: it counts deleted records, and needs a committed offset.
     pub fn lag(&self) -> Option<i64> {
         Some(self.end? - self.committed?)
     }

@@ -17,6 +17,7 @@ mod maintenance;
 pub mod offsets;
 pub mod probe;
 pub mod quotas;
+pub mod record_deletion;
 mod share_groups;
 mod sockets;
 mod streams_groups;

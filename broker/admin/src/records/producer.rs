@@ -35,6 +35,8 @@ pub struct Producer {
     queues: Vec<PartitionQueue>,
     /// The partition for records without a key, until its batch is full.
     sticky: usize,
+    /// The partition for all records, whatever their keys.
+    chosen: Option<usize>,
     options: BatchOptions,
     config: ProducerConfig,
     transaction: Option<Transaction>,
@@ -85,6 +87,7 @@ impl Producer {
             topic: topic.to_owned(),
             queues: Vec::new(),
             sticky: fastrand::u16(..).into(),
+            chosen: None,
             options: BatchOptions {
                 compression: config.compression,
                 ..Default::default()
@@ -133,6 +136,19 @@ impl Producer {
         self.sticky = online.unwrap_or(0);
     }
 
+    /// Sends all further records to one partition.
+    pub fn choose_partition(&mut self, index: u32) -> Result<()> {
+        let count = self.queues.len();
+        ensure!(
+            (index as usize) < count,
+            "there is no partition {}-{index}; the last is {}",
+            self.topic,
+            count - 1
+        );
+        self.chosen = Some(index as usize);
+        Ok(())
+    }
+
     /// Buffers a record until the next flush.
     pub fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header<'_>]) {
         self.add_with_timestamp(clock::now_ms(), key, value, headers);
@@ -145,7 +161,8 @@ impl Producer {
         value: Option<&[u8]>,
         headers: &[Header<'_>],
     ) {
-        let index = key.map_or(self.sticky, |key| partition_of(key, self.queues.len()));
+        let by_key = || key.map_or(self.sticky, |key| partition_of(key, self.queues.len()));
+        let index = self.chosen.unwrap_or_else(by_key);
         let bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
         if self.queues[index]
             .open

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::ListedGroup;
 use protocol::messages::describe_groups_response::DescribedGroup;
@@ -42,6 +43,8 @@ pub struct GroupSummary {
     /// The member count, for classic and consumer groups only.
     pub members: Option<usize>,
     pub offsets: Vec<(PartitionId, i64)>,
+    /// The partitions that its members consume without having committed an offset.
+    pub uncommitted: Vec<PartitionId>,
 }
 
 impl Groups {
@@ -57,7 +60,8 @@ impl Groups {
         &self,
         last: Option<&str>,
         has_members: bool,
-        offsets_max: usize,
+        partitions_max: usize,
+        image: &ClusterImage,
     ) -> Option<GroupSummary> {
         let (_, group) = self
             .groups
@@ -79,10 +83,12 @@ impl Groups {
             Kind::Consumer(group) => Some(group.member_count()),
             Kind::Share(_) | Kind::Streams(_) => None,
         };
+        let offsets: Vec<_> = offsets.take(partitions_max).collect();
         Some(GroupSummary {
             listed: group.listed(),
             members,
-            offsets: offsets.take(offsets_max).collect(),
+            uncommitted: group.uncommitted(image, partitions_max - offsets.len()),
+            offsets,
         })
     }
 
@@ -105,6 +111,31 @@ impl Groups {
 }
 
 impl Group {
+    fn uncommitted(&self, image: &ClusterImage, count_max: usize) -> Vec<PartitionId> {
+        if count_max == 0 || self.has_no_members() {
+            return Vec::new();
+        }
+        let partitions_of = |name: &str| {
+            image.topic(name).into_iter().flat_map(|topic| {
+                let indexes = (0..).take(topic.partitions.len());
+                indexes.map(|index| PartitionId::new(topic.id, index))
+            })
+        };
+        let consumed: Box<dyn Iterator<Item = PartitionId>> = match &self.kind {
+            Kind::Classic(group) => Box::new(group.subscribed_topics().flat_map(partitions_of)),
+            Kind::Consumer(group) => Box::new(group.owned_partitions()),
+            Kind::Streams(group) => {
+                Box::new(group.input_topics().into_iter().flat_map(partitions_of))
+            }
+            Kind::Share(_) => return Vec::new(),
+        };
+        let lacks_offset = |id: &PartitionId| {
+            let topic = image.topic_by_id(id.topic_id);
+            topic.is_some_and(|topic| self.offsets.get(&topic.name, id.index).is_none())
+        };
+        consumed.filter(lacks_offset).take(count_max).collect()
+    }
+
     fn state_name(&self) -> &'static str {
         match &self.kind {
             Kind::Classic(group) => group.state().name(),

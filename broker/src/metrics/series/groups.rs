@@ -1,5 +1,7 @@
 //! The groups and transactions that this broker coordinates. Pure.
 
+use admin::lag::Lag;
+use coordinator::group::describe::GroupSummary;
 use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 
@@ -27,22 +29,15 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         },
     );
-    let end = |id| {
-        scrape
-            .shards
-            .iter()
-            .find_map(|shard| shard.remote_high_watermarks.get(&id).copied())
-            .or_else(|| Some(scrape.logs.get(&id)?.bounds.high_watermark))
-    };
     let offsets: Vec<_> = groups
         .iter()
         .map(|group| (group.listed.group_id.clone(), group.offsets.clone()))
         .collect();
-    let lag =
-        |&(id, offset): &(PartitionId, i64)| Some((id, end(id)?.saturating_sub(offset).max(0)));
-    let lags: Vec<_> = offsets
+    let progress: Vec<_> = groups.iter().map(|group| progress(scrape, group)).collect();
+    let lags: Vec<_> = groups
         .iter()
-        .map(|(group, all)| (group.clone(), all.iter().filter_map(lag).collect()))
+        .zip(&progress)
+        .map(|(group, progress)| (group.listed.group_id.clone(), progress.lags.clone()))
         .collect();
     let shards = scrape.shards.iter();
     let share_lags: Vec<_> = shards.flat_map(|shard| shard.share_lags.clone()).collect();
@@ -53,10 +48,65 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         ("consumergroup", "current_offset", help),
         &offsets,
     );
-    let help = "Consumer lag: records between the committed offset and the high watermark.";
+    let help = "Consumer lag: records up to the high watermark, from the committed offset or, if that is lower or missing, from the log start offset.";
     by_partition(scrape, out, ("consumergroup", "lag", help), &lags);
     let help = "Share group lag: records that have not been fully processed.";
     by_partition(scrape, out, ("sharegroup", "lag", help), &share_lags);
+    let mut by_group = |name, help, value: fn(&GroupProgress) -> i64| {
+        out.many(name, help, |family| {
+            for (group, progress) in groups.iter().zip(&progress) {
+                if !group.offsets.is_empty() || !group.uncommitted.is_empty() {
+                    let labels: Labels<'_> = &[("consumergroup", &group.listed.group_id)];
+                    family.add(labels, value(progress) as f64);
+                }
+            }
+        });
+    };
+    by_group(
+        "millrace_consumergroup_missed_records",
+        "Records after the group's committed offsets that have been deleted.",
+        |progress| progress.missed,
+    );
+    by_group(
+        "millrace_consumergroup_unknown_lag_partitions",
+        "Partitions of the group whose leader has not reported its offsets. Their lag is missing or too low.",
+        |progress| progress.unknown_partitions,
+    );
+}
+
+#[derive(Default)]
+struct GroupProgress {
+    /// Sorted by partition.
+    lags: Vec<(PartitionId, i64)>,
+    missed: i64,
+    unknown_partitions: i64,
+}
+
+fn progress(scrape: &Scrape<'_>, group: &GroupSummary) -> GroupProgress {
+    let committed = group
+        .offsets
+        .iter()
+        .map(|(id, offset)| (*id, Some(*offset)));
+    let uncommitted = group.uncommitted.iter().map(|id| (*id, None));
+    let mut progress = GroupProgress::default();
+    for (id, committed) in committed.chain(uncommitted) {
+        let remote = scrape.shards.iter().find_map(|shard| {
+            Some(*shard.remote_start_offsets.get(&id)?..*shard.remote_high_watermarks.get(&id)?)
+        });
+        let local = scrape.logs.get(&id);
+        let local = local.map(|log| log.bounds.log_start_offset..log.bounds.high_watermark);
+        let leader = scrape.image.partition(id).map(|partition| partition.leader);
+        let is_led_here = leader == Some(scrape.settings.node_id) && local.is_some();
+        let is_unknown = leader.is_some() && remote.is_none() && !is_led_here;
+        progress.unknown_partitions += i64::from(is_unknown);
+        if let Some(log) = remote.or(local) {
+            let lag = Lag::new(committed, log);
+            progress.lags.push((id, lag.records));
+            progress.missed = progress.missed.saturating_add(lag.missed);
+        }
+    }
+    progress.lags.sort_unstable();
+    progress
 }
 
 fn group_counts(scrape: &Scrape<'_>, out: &mut Exposition) {

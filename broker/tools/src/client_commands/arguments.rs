@@ -20,7 +20,7 @@ use crate::target::Target;
 pub(crate) enum ClientCommand {
     /// Store the address and credentials of a cluster under a name
     Profile(ProfileArguments),
-    /// List, describe, create and delete topics, add partitions, and show sizes
+    /// List, describe, create and delete topics, add partitions, delete records, and show sizes
     Topic(CommandArguments<Subcommands<TopicAction>>),
     /// List and describe consumer groups with their lag, and reset their offsets
     Group(CommandArguments<Subcommands<GroupAction>>),
@@ -36,7 +36,7 @@ pub(crate) enum ClientCommand {
     Controller(CommandArguments<Subcommands<ControllerAction>>),
     /// Produce each line of standard input as a record
     Produce(CommandArguments<ProduceArguments>),
-    /// Consume a topic and print its records
+    /// Consume topics and print their records
     Consume(CommandArguments<ConsumeArguments>),
     /// Monitor what limits the brokers, the busiest topics and clients, and consumer lag
     Top(CommandArguments<TopArguments>),
@@ -63,6 +63,6 @@ pub(crate) struct Subcommands<T: Subcommand> {
 pub(crate) enum ConfigCommand {
     /// Show the configs of a topic, broker or group in a running cluster
     Get(CommandArguments<GetArguments>),
-    /// Change configs in a running cluster: millrace config set topic orders retention.ms=60000
+    /// Change configs in a running cluster: millrace config set topic orders retention.ms=7d
     Set(CommandArguments<SetArguments>),
 }

@@ -10,7 +10,7 @@ use clap::{Args, ValueEnum};
 
 use crate::client_commands::Action;
 use crate::client_commands::report::Output;
-use crate::text::pair;
+use crate::text::config_pair;
 
 #[derive(ValueEnum, Debug, Clone, Copy)]
 enum KindArgument {
@@ -41,6 +41,9 @@ pub(crate) struct GetArguments {
     /// Include default values
     #[arg(long)]
     all: bool,
+    /// Add a column with sizes and times in their units, such as 7d
+    #[arg(long)]
+    units: bool,
 }
 
 #[derive(Args, Debug, Clone)]
@@ -48,7 +51,8 @@ pub(crate) struct SetArguments {
     kind: KindArgument,
     /// The resource name; "" for the defaults of all brokers
     name: String,
-    #[arg(value_name = "NAME=VALUE", value_parser = pair, required_unless_present = "unset")]
+    /// A size or a time may have a unit, as in retention.bytes=10GiB
+    #[arg(value_name = "NAME=VALUE", value_parser = config_pair, required_unless_present = "unset")]
     values: Vec<(String, String)>,
     /// Reset a config to its default; may be repeated
     #[arg(long, value_name = "NAME")]
@@ -61,12 +65,11 @@ impl Action for GetArguments {
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
-        output.table(&views::configs(
-            cluster,
-            self.kind.into(),
-            &self.name,
-            self.all,
-        )?)
+        let mut table = views::configs(cluster, self.kind.into(), &self.name, self.all)?;
+        if self.units {
+            table = views::with_units(table);
+        }
+        output.table(&table)
     }
 }
 

@@ -3,20 +3,25 @@
 use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
 use admin::cluster::offsets::Position;
+use admin::group_report::GroupReport;
+use admin::group_views::{self, View};
 use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
-use admin::views;
-use anyhow::{Result, ensure};
-use clap::Subcommand;
+use admin::views::{self, Table};
+use anyhow::{Result, bail, ensure};
+use clap::{ArgGroup, Args, Subcommand};
 
-use crate::client_commands::Action;
 use crate::client_commands::report::Output;
+use crate::client_commands::{Action, selection};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupAction {
-    /// List all groups
-    List,
-    /// Show a group's committed offset and lag for each partition
-    Describe { group: String },
+    /// List groups with their state and total lag
+    List {
+        /// Regular expressions, which match whole names [default: all groups]
+        patterns: Vec<String>,
+    },
+    /// Show a group's committed offset and lag for each partition, or another view of groups
+    Describe(DescribeArguments),
     /// Reset the offsets of a group that has no active members
     Reset {
         group: String,
@@ -35,11 +40,96 @@ pub(crate) enum GroupAction {
     Delete { group: String },
 }
 
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("view")))]
+pub(crate) struct DescribeArguments {
+    /// Several groups need --summary, --members or --by-topic
+    #[arg(required = true)]
+    groups: Vec<String>,
+    /// The groups are regular expressions, which match whole names
+    #[arg(short, long, requires = "view")]
+    regex: bool,
+    /// Show the state, the coordinator, the number of members and the total lag
+    #[arg(short, long, group = "view")]
+    summary: bool,
+    /// Show each member with its partitions and their lag
+    #[arg(short, long, group = "view")]
+    members: bool,
+    /// Show the lag in each topic
+    #[arg(short = 't', long, group = "view")]
+    by_topic: bool,
+}
+
+impl DescribeArguments {
+    fn view(&self) -> Option<View> {
+        let views = [
+            (self.summary, View::Summary),
+            (self.members, View::Members),
+            (self.by_topic, View::Topics),
+        ];
+        views
+            .into_iter()
+            .find_map(|(is_chosen, view)| is_chosen.then_some(view))
+    }
+
+    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        let Some(view) = self.view() else {
+            let [group] = self.groups.as_slice() else {
+                bail!("several groups need --summary, --members or --by-topic");
+            };
+            return describe_partitions(cluster, group, output);
+        };
+        if self.regex || self.groups.len() > 1 {
+            output.failures.extend(skip_unreachable_brokers(cluster)?);
+        }
+        let has_probed = !output.failures.is_empty();
+        let mut rows = Vec::new();
+        for group in selection::groups(cluster, &self.groups, self.regex)? {
+            let read = |cluster: &mut Cluster| {
+                let report = GroupReport::read(cluster, &group)?;
+                view.table(cluster, &report)
+            };
+            let table = if has_probed {
+                read(cluster)
+            } else {
+                despite_unreachable_brokers(cluster, &mut output.failures, read)
+            };
+            match table {
+                Ok(table) => rows.extend(table.rows),
+                Err(error) => {
+                    let error = error.context(format!("group {group:?}"));
+                    let needed = [Access::group("Describe", &group)];
+                    output.failures.push(cluster.explain_denial(error, &needed));
+                }
+            }
+        }
+        output.table(&Table::within(cluster.memory, view.columns(), rows)?)
+    }
+}
+
+fn describe_partitions(cluster: &mut Cluster, group: &str, output: &mut Output) -> Result<()> {
+    let read = |cluster: &mut Cluster| GroupReport::read(cluster, group);
+    let report = despite_unreachable_brokers(cluster, &mut output.failures, read)?;
+    output.table(&group_views::partitions(&report, cluster.memory)?)?;
+    let lag = report.total_lag();
+    output.confirm(&format!(
+        "State: {}. Members: {}. Total lag: {}.",
+        report.group.state,
+        report.group.members.len(),
+        lag.map_or_else(|| "unknown".to_owned(), |lag| lag.records.to_string())
+    ))
+}
+
 impl Action for GroupAction {
     fn needs(&self) -> Vec<Access> {
         match self {
-            Self::List => Vec::new(),
-            Self::Describe { group } => vec![Access::group("Describe", group)],
+            Self::Describe(arguments) if arguments.view().is_none() => {
+                let groups = arguments.groups.iter();
+                groups
+                    .map(|group| Access::group("Describe", group))
+                    .collect()
+            }
+            Self::List { .. } | Self::Describe(_) => Vec::new(),
             Self::Delete { group } => vec![Access::group("Delete", group)],
             Self::Reset {
                 group,
@@ -61,15 +151,12 @@ impl Action for GroupAction {
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
         match self {
-            Self::List => {
+            Self::List { patterns } => {
+                let is_wanted = selection::filter(&patterns)?;
                 output.failures.extend(skip_unreachable_brokers(cluster)?);
-                output.table(&views::groups(cluster)?)
+                output.table(&group_views::list_matching(cluster, is_wanted)?)
             }
-            Self::Describe { group } => {
-                let view = |cluster: &mut Cluster| views::group(cluster, &group);
-                let table = despite_unreachable_brokers(cluster, &mut output.failures, view)?;
-                output.table(&table)
-            }
+            Self::Describe(arguments) => arguments.run(cluster, output),
             Self::Delete { group } => {
                 cluster.delete_group(&group)?;
                 output.confirm(&format!("Deleted group {group}."))

@@ -1,4 +1,4 @@
-//! Parses a line of `consume --json`, for `produce --json`. Pure.
+//! Parses a line of `produce --json`, which has fields of `consume --json`. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,8 +39,10 @@ type Header = (Vec<u8>, Option<Vec<u8>>);
 /// The other fields are skipped, because a decoded value may be nested deeper than the parser allows.
 #[derive(Deserialize)]
 struct Contents {
+    #[serde(default)]
     key: Value,
     value: Value,
+    #[serde(default)]
     headers: Vec<(Value, Value)>,
 }
 
@@ -52,7 +54,6 @@ pub(super) struct JsonRecord {
 }
 
 impl JsonRecord {
-    /// Fails unless the line has exactly the fields that `consume --json` prints.
     pub(super) fn parse(line: &[u8]) -> Result<Self> {
         check_fields(line)?;
         let contents: Contents = serde_json::from_slice(line)?;
@@ -66,12 +67,14 @@ impl JsonRecord {
     }
 }
 
-/// Checks that the line is an object with the field names of `consume --json`.
+/// Checks that the line is an object with a value, a key or headers, and no field that `consume --json` does not print.
 pub(super) fn check_fields(line: &[u8]) -> Result<()> {
     let fields = field_names(line)?;
-    for name in FIELDS {
-        ensure!(fields.contains(name), "there is no {name:?}");
-    }
+    ensure!(fields.contains("value"), r#"there is no "value""#);
+    ensure!(
+        fields.contains("key") || fields.contains("headers"),
+        r#"there is no "key""#
+    );
     for name in fields.iter().map(String::as_str) {
         ensure!(
             FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
@@ -157,6 +160,12 @@ mod tests {
     }
 
     #[test]
+    fn a_tombstone_needs_only_a_key_and_a_value() {
+        let record = JsonRecord::parse(br#"{"key":"a","value":null}"#).unwrap();
+        assert_eq!((record.key, record.value), (Some(b"a".to_vec()), None));
+    }
+
+    #[test]
     fn a_decoded_value_is_skipped_however_deep_it_is() {
         let decoded = "[".repeat(500) + &"]".repeat(500);
         let contents = format!(r#""key":null,"value":"v","headers":[],"value_decoded":{decoded}"#);
@@ -173,7 +182,7 @@ mod tests {
         ] {
             assert!(parse(contents).is_err(), "{contents}");
         }
-        for line in [r#"{"key":"k","value":"v"}"#, "[]", "text", ""] {
+        for line in [r#"{"time":1,"value":"v"}"#, "[]", "text", ""] {
             assert!(JsonRecord::parse(line.as_bytes()).is_err(), "{line}");
         }
     }
@@ -183,7 +192,7 @@ mod tests {
         let whole =
             r#""topic":"t","partition":0,"offset":1,"time":"","key":"k","value":"v","headers":[]"#;
         for (line, reason) in [
-            (r#"{"key":"k","value":"v"}"#, r#"there is no "topic""#),
+            (r#"{"key":"k","value":"v","ts":1}"#, r#"unknown field "ts""#),
             (
                 format!(r#"{{{whole},"id":1}}"#).as_str(),
                 r#"unknown field "id""#,

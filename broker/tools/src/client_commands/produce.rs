@@ -25,14 +25,20 @@ const CHECKED_LINES: usize = 100;
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "With --json and without -k, the output of `consume --json` is recognized by its first line, and its keys, values and \
-    headers are produced. Of any other input, each line is a value."
+    after_help = "With --json and without -k, the lines are records if the first is like {\"key\":\"a\",\"value\":null}, or is from \
+    `consume --json`. Their keys, values and headers are produced. Of any other input, each line is a value."
 )]
 pub(crate) struct ProduceArguments {
     topic: String,
     /// Split each line into key and value at this text, and skip blank lines
     #[arg(short, long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Produce an empty value as null, which deletes its key from a compacted topic
+    #[arg(long, requires = "key_separator")]
+    tombstones: bool,
+    /// Produce to this partition [default: by the key, or else any]
+    #[arg(short, long)]
+    partition: Option<u32>,
     /// Add a header to every record; may be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = pair)]
     header: Vec<(String, String)>,
@@ -52,10 +58,19 @@ impl Action for ProduceArguments {
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        let topic = self.topic.clone();
+        let produced = self.produce(cluster, output);
+        produced.map_err(|error| explain_missing_topic(cluster, &topic, error))
+    }
+}
+
+impl ProduceArguments {
+    fn produce(self, cluster: &mut Cluster, output: &Output) -> Result<()> {
         let may_be_records = output.is_json && self.key_separator.is_none();
         cluster.set_property("compression.type", self.compression.as_deref());
         let format = LineFormat {
             key_separator: self.key_separator,
+            is_empty_value_null: self.tombstones,
             headers: self.header,
             ..Default::default()
         };
@@ -63,7 +78,17 @@ impl Action for ProduceArguments {
         let mut has_records = false;
         let mut is_first = true;
         let mut lines_to_check = if may_be_records { CHECKED_LINES } else { 0 };
-        let produced = produce_lines(cluster, &self.topic, |producer, mut line| {
+        let mut producer = Producer::new(cluster, &self.topic)?;
+        if let Some(index) = self.partition {
+            producer.choose_partition(index)?;
+        }
+        produce_lines(cluster, producer, |producer, mut line| {
+            if is_first && has_carriage_returns(line) {
+                warn(
+                    "the first line contains a carriage return, which does not end a record; \
+                     convert such line ends with `tr '\\r' '\\n'`",
+                );
+            }
             if mem::take(&mut is_first) && (has_keys || may_be_records) {
                 let text = without_byte_order_mark(line)?;
                 // Decided once, so that a truncated record is an error and does not become a value.
@@ -77,7 +102,7 @@ impl Action for ProduceArguments {
                 if let Some(reason) = near_miss(line.strip_prefix(UTF_8_MARK).unwrap_or(line)) {
                     lines_to_check = 0;
                     warn(&format!(
-                        "each whole line becomes a value without a key, because the input is not that of `consume --json`: \
+                        "each whole line becomes a value without a key, because the input does not have the form of records: \
                          {reason}. If that is intended, omit --json"
                     ));
                 }
@@ -89,9 +114,12 @@ impl Action for ProduceArguments {
             } else {
                 format.add(producer, line)
             }
-        });
-        produced.map_err(|error| explain_missing_topic(cluster, &self.topic, error))
+        })
     }
+}
+
+fn has_carriage_returns(line: &[u8]) -> bool {
+    line.contains(&b'\r') && !line.contains(&0) && str::from_utf8(line).is_ok()
 }
 
 fn without_byte_order_mark(line: &[u8]) -> Result<&[u8]> {
@@ -111,7 +139,7 @@ fn is_blank(line: &[u8], separator: Option<&str>) -> bool {
 }
 
 fn add_json(producer: &mut Producer, line: &[u8], added: &[(String, String)]) -> Result<()> {
-    let record = JsonRecord::parse(line).context("not a record of `consume --json`")?;
+    let record = JsonRecord::parse(line).context("not a record like those of `consume --json`")?;
     let own = record.headers.iter().map(|(key, value)| Header {
         key,
         value: value.as_deref(),

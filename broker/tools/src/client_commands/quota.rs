@@ -7,7 +7,7 @@ use admin::views;
 use anyhow::{Context as _, Result, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use config::setting::size_unit;
+use config::units::{Prefixes, parse_size};
 use protocol::messages::OpData;
 use protocol::messages::alter_client_quotas_request::EntityData;
 
@@ -160,16 +160,11 @@ impl Entity {
 
 fn parse_limit(text: &str) -> Result<(String, f64)> {
     let (name, limit) = pair(text)?;
-    let (number, unit) = limit.split_at(limit.trim_end_matches(char::is_alphabetic).len());
-    let factor = match unit {
-        "" => Some(1),
-        _ if name.ends_with("_byte_rate") => {
-            size_unit(unit).and_then(|bytes| u32::try_from(bytes).ok())
-        }
-        _ => None,
+    let limit = if name.ends_with("_byte_rate") {
+        parse_size(&limit, Prefixes::Binary)
+    } else {
+        limit.trim().parse().ok()
     };
-    let parsed = number.trim().parse::<f64>().ok().zip(factor);
-    let limit = parsed.map(|(number, factor)| number * f64::from(factor));
     let limit = limit.filter(|limit| limit.is_finite() && *limit > 0.0);
     Ok((
         name,

@@ -34,7 +34,7 @@ impl Output {
         print_table(table, self.is_json)
     }
 
-    /// Says what has changed, but only to a person: a pipe or a file gets nothing.
+    /// Says what has changed, or sums up a table, but only to a person: a pipe or a file gets nothing.
     pub(super) fn confirm(&self, text: &str) -> Result<()> {
         if !self.is_json && io::stdout().is_terminal() {
             outln!("{}", escaped(text));

@@ -4,24 +4,42 @@ use std::collections::BTreeMap;
 
 use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
-use admin::partial::despite_unreachable_brokers;
+use admin::cluster::error::BrokerError;
+use admin::cluster::offsets::Position;
+use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use admin::sizes::{self, Size, Sizes};
 use admin::text::size;
+use admin::topic_summary;
 use admin::views::{self, Table};
-use anyhow::Result;
-use clap::Subcommand;
+use anyhow::{Result, bail, ensure};
+use clap::{Args, Subcommand};
+use protocol::error_code::ErrorCode;
 use serde_json::json;
 
-use crate::client_commands::Action;
 use crate::client_commands::report::Output;
-use crate::text::pair;
+use crate::client_commands::{Action, selection};
+use crate::name_pattern::NamePattern;
+use crate::text::config_pair;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicAction {
-    /// List all topics
-    List,
-    /// Show a topic's partitions with their leader, ISR and offsets
-    Describe { topic: String },
+    /// List topics
+    List {
+        /// Regular expressions, which match whole names [default: all topics]
+        patterns: Vec<String>,
+    },
+    /// Show a topic's partitions with their leader, ISR and offsets, or a summary of topics
+    Describe {
+        /// Several topics need --summary
+        #[arg(required = true)]
+        topics: Vec<String>,
+        /// The topics are regular expressions, which match whole names and no internal topic
+        #[arg(short, long, requires = "summary")]
+        regex: bool,
+        /// Show one row for each topic, with its records, size and retention
+        #[arg(short, long)]
+        summary: bool,
+    },
     /// Show how much disk space topics take, without their remote tier
     Size {
         /// The topics to show [default: all]
@@ -30,17 +48,21 @@ pub(crate) enum TopicAction {
         #[arg(short, long)]
         partitions: bool,
     },
-    /// Create a topic
+    /// Create topics
     Create {
-        topic: String,
+        #[arg(required = true)]
+        topics: Vec<String>,
+        /// Leave an existing topic as it is, without an error
+        #[arg(long)]
+        if_not_exists: bool,
         /// Number of partitions [default: the cluster's]
         #[arg(short, long)]
         partitions: Option<i32>,
         /// Replication factor [default: the cluster's]
         #[arg(short, long)]
         replicas: Option<i16>,
-        /// A topic config; may be repeated
-        #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
+        /// A topic config, such as retention.ms=7d; may be repeated
+        #[arg(short, long, value_name = "NAME=VALUE", value_parser = config_pair)]
         config: Vec<(String, String)>,
     },
     /// Increase a topic's partition count; this changes which partition a key maps to
@@ -49,25 +71,82 @@ pub(crate) enum TopicAction {
     Delete {
         #[arg(required = true)]
         topics: Vec<String>,
+        /// A topic that does not exist is no error
+        #[arg(long)]
+        if_exists: bool,
+        /// The topics are regular expressions, which match whole names and no internal topic
+        #[arg(short, long)]
+        regex: bool,
+        /// Delete the topics that match instead of only listing them
+        #[arg(long, requires = "regex")]
+        execute: bool,
     },
+    /// Delete the oldest records of a topic
+    DeleteRecords(DeleteRecordsArguments),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct DeleteRecordsArguments {
+    topic: String,
+    /// end, an offset, -N to keep the last N offsets of each partition, a time such as 2026-01-31T12:00:00 (UTC, unless it has a
+    /// zone), or an age such as -7d
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
+    before: Position,
+    /// Only in this partition; may be repeated [default: all]
+    #[arg(short, long)]
+    partition: Vec<i32>,
+    /// Delete the records instead of only showing their offsets
+    #[arg(long)]
+    execute: bool,
 }
 
 impl Action for TopicAction {
     fn needs(&self) -> Vec<Access> {
         match self {
-            Self::Describe { topic } => vec![Access::topic("Describe", topic)],
+            Self::Describe {
+                topics,
+                regex: false,
+                ..
+            } => {
+                let topics = topics.iter();
+                topics
+                    .map(|topic| Access::topic("Describe", topic))
+                    .collect()
+            }
             Self::Size { .. } => vec![Access::cluster("Describe")],
-            Self::Create { topic, .. } => vec![Access::topic("Create", topic)],
             Self::Grow { topic, .. } => vec![Access::topic("Alter", topic)],
-            Self::List | Self::Delete { .. } => Vec::new(),
+            Self::DeleteRecords(arguments) => vec![Access::topic("Describe", &arguments.topic)],
+            Self::List { .. }
+            | Self::Describe { .. }
+            | Self::Create { .. }
+            | Self::Delete { .. } => Vec::new(),
         }
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
         match self {
-            Self::List => output.table(&views::topics(cluster)?),
-            Self::Describe { topic } => {
-                let view = |cluster: &mut Cluster| views::partitions(cluster, &topic);
+            Self::List { patterns } => {
+                let is_wanted = selection::filter(&patterns)?;
+                let mut table = views::topics(cluster)?;
+                table
+                    .rows
+                    .retain(|row| row[0].as_str().is_some_and(&is_wanted));
+                output.table(&table)
+            }
+            Self::Describe {
+                topics,
+                regex,
+                summary: true,
+            } => {
+                let topics = selection::topics(cluster, &topics, regex)?;
+                output.failures.extend(skip_unreachable_brokers(cluster)?);
+                output.table(&topic_summary::table(cluster, &topics, !output.is_json)?)
+            }
+            Self::Describe { topics, .. } => {
+                let [topic] = topics.as_slice() else {
+                    bail!("several topics need --summary");
+                };
+                let view = |cluster: &mut Cluster| views::partitions(cluster, topic);
                 let table = despite_unreachable_brokers(cluster, &mut output.failures, view)?;
                 output.table(&table)
             }
@@ -76,36 +155,105 @@ impl Action for TopicAction {
                 output.table(&size_table(&sizes, partitions, output.is_json))
             }
             Self::Create {
-                topic,
+                topics,
+                if_not_exists,
                 partitions,
                 replicas,
                 config,
             } => {
-                cluster.create_topic(&topic, (partitions, replicas), Vec::new(), &config)?;
-                output.confirm(&format!("Created topic {topic}."))
+                let change = TopicChange {
+                    operation: "Create",
+                    confirmation: "Created",
+                    ignored: if_not_exists.then_some(ErrorCode::TopicAlreadyExists),
+                };
+                change.apply(cluster, &topics, output, |cluster, topic| {
+                    cluster.create_topic(topic, (partitions, replicas), Vec::new(), &config)
+                })
             }
             Self::Grow { topic, partitions } => {
                 cluster.add_partitions(&topic, partitions, &[])?;
                 output.confirm(&format!("Topic {topic} has {partitions} partitions now."))
             }
-            Self::Delete { topics } => topics
-                .iter()
-                .try_for_each(|topic| delete(cluster, topic, output)),
+            Self::Delete {
+                mut topics,
+                if_exists,
+                regex,
+                execute,
+            } => {
+                if regex {
+                    topics = selection::matching_topics(cluster, &NamePattern::any_of(&topics)?)?;
+                    ensure!(if_exists || !topics.is_empty(), "no topic matches");
+                    output.table(&Table::new(
+                        &["topic"],
+                        topics.iter().map(|name| json!([name])),
+                    ))?;
+                    if !execute {
+                        errln!("Nothing is changed without --execute.");
+                        return Ok(());
+                    }
+                }
+                let change = TopicChange {
+                    operation: "Delete",
+                    confirmation: "Deleted",
+                    ignored: if_exists.then_some(ErrorCode::UnknownTopicOrPartition),
+                };
+                change.apply(cluster, &topics, output, |cluster, topic| {
+                    cluster.delete_topics(vec![topic.to_owned()])
+                })
+            }
+            Self::DeleteRecords(arguments) => arguments.run(cluster, output),
         }
     }
 }
 
-/// A topic that cannot be deleted does not stop the command.
-fn delete(cluster: &mut Cluster, topic: &str, output: &mut Output) -> Result<()> {
-    match cluster.delete_topics(vec![topic.to_owned()]) {
-        Ok(()) => output.confirm(&format!("Deleted topic {topic}.")),
-        Err(error) => {
-            let error = error.context(format!("topic {topic:?}"));
-            output
-                .failures
-                .push(cluster.explain_denial(error, &[Access::topic("Delete", topic)]));
-            Ok(())
+struct TopicChange {
+    /// The operation that an ACL must allow.
+    operation: &'static str,
+    confirmation: &'static str,
+    /// The error which means that a topic needs no change.
+    ignored: Option<ErrorCode>,
+}
+
+impl TopicChange {
+    /// A topic that cannot be changed does not stop the command.
+    fn apply(
+        &self,
+        cluster: &mut Cluster,
+        topics: &[String],
+        output: &mut Output,
+        change: impl Fn(&mut Cluster, &str) -> Result<()>,
+    ) -> Result<()> {
+        for topic in topics {
+            match change(cluster, topic) {
+                Ok(()) => output.confirm(&format!("{} topic {topic}.", self.confirmation))?,
+                Err(error)
+                    if self.ignored.is_some() && BrokerError::code_of(&error) == self.ignored =>
+                {
+                    output.confirm(&format!("Skipped topic {topic}: {error}"))?;
+                }
+                Err(error) => {
+                    let error = error.context(format!("topic {topic:?}"));
+                    let needed = [Access::topic(self.operation, topic)];
+                    output.failures.push(cluster.explain_denial(error, &needed));
+                }
+            }
         }
+        Ok(())
+    }
+}
+
+impl DeleteRecordsArguments {
+    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        let mut plan = cluster.plan_record_deletion(&self.topic, &self.partition, self.before)?;
+        if self.execute {
+            let failures = cluster.apply_record_deletion(&mut plan).into_iter();
+            let needed = [Access::topic("Delete", &self.topic)];
+            let explained = failures.map(|error| cluster.explain_denial(error, &needed));
+            output.failures.extend(explained);
+        } else {
+            errln!("Nothing is changed without --execute.");
+        }
+        output.table(&views::record_deletion(&plan))
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) enum TransactionAction {
         #[arg(long, value_parser = STATES, ignore_case = true)]
         state: Vec<String>,
         /// Only those whose transaction began longer ago than this, such as 10m
-        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+        #[arg(long, value_name = "DURATION", value_parser = crate::text::duration)]
         older_than: Option<Duration>,
     },
     /// Show a transactional id's producer, state and partitions
@@ -61,7 +61,7 @@ pub(crate) struct FindHanging {
     #[arg(long, value_name = "ID")]
     broker: Option<i32>,
     /// Only those that have not written for this long
-    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = crate::text::duration)]
     older_than: Duration,
 }
 

@@ -12,10 +12,10 @@ use runtime::clock;
 use super::formatter::{FormatProperties, FormatterOptions};
 use crate::client_commands::print_records;
 use crate::kafka_scripts::Script;
+use crate::name_pattern::NamePattern;
 use crate::records::consumer::{Consumer, Source};
 use crate::records::lines::LineFormat;
 use crate::text::{duration_ms, pair};
-use crate::topic_pattern::TopicPattern;
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
@@ -199,8 +199,10 @@ impl Script for ConsoleConsumer {
             .try_for_each(|topic| cluster.await_topic(topic))?;
         let source = match (self.topic, self.partition) {
             (Some(topic), Some(index)) => Source::Partition((topic, index)),
-            (Some(topic), None) => Source::Topic(topic),
-            (None, _) => Source::Matching(TopicPattern::new(&self.include.unwrap_or_default())?),
+            (Some(topic), None) => Source::Topics(vec![topic]),
+            (None, _) => {
+                Source::Matching(NamePattern::of_script(&self.include.unwrap_or_default())?)
+            }
         };
         let mut consumer = Consumer::new(source, from);
         consumer.count_max = self.max_messages.try_into().ok();

@@ -12,8 +12,8 @@ use super::console::set_number;
 use super::date_format::DateFormat;
 use super::performance::{MEBIBYTE, print_metrics};
 use crate::kafka_scripts::Script;
+use crate::name_pattern::NamePattern;
 use crate::records::consumer::{Consumer, Event, Source};
-use crate::topic_pattern::TopicPattern;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("topics").required(true)))]
@@ -142,8 +142,8 @@ impl Script for ConsumerPerformance {
 impl ConsumerPerformance {
     fn consume(&self, cluster: &mut Cluster, start: Progress) -> Result<Progress> {
         let source = match &self.include {
-            Some(pattern) => Source::Matching(TopicPattern::new(pattern)?),
-            None => Source::Topic(self.topic.clone().unwrap_or_default()),
+            Some(pattern) => Source::Matching(NamePattern::of_script(pattern)?),
+            None => Source::Topics(vec![self.topic.clone().unwrap_or_default()]),
         };
         let from = Position::Offset(if self.from_latest { i64::MAX } else { 0 });
         let mut consumer = Consumer::new(source, from);

@@ -15,14 +15,13 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DescribeLogDirsPartition,
-    DescribeLogDirsResult, ElectLeadersRequest, elect_leaders_request,
+    DescribeLogDirsPartition, DescribeLogDirsResult, ElectLeadersRequest, elect_leaders_request,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::kafka_scripts::runner::try_all;
 use crate::kafka_scripts::{Script, read_json};
-use crate::topic_pattern::TopicPattern;
+use crate::name_pattern::NamePattern;
 
 #[derive(Args, Debug)]
 pub(super) struct GetOffsets {
@@ -114,7 +113,7 @@ impl Script for GetOffsets {
             .iter()
             .map(|text| range(text))
             .collect::<Result<Vec<_>>>()?;
-        let wanted = TopicPattern::new(self.topic.as_deref().unwrap_or(".*"))?;
+        let wanted = NamePattern::of_script(self.topic.as_deref().unwrap_or(".*"))?;
         let topics = cluster.all_topics()?.into_iter().filter(|(name, topic)| {
             wanted.is_match(name) && !(topic.is_internal && self.exclude_internal_topics)
         });
@@ -180,7 +179,7 @@ fn available_offsets(
 }
 
 /// Parses `topic`, `topic:1` or `topic:1-4`. An omitted part matches everything.
-fn range(text: &str) -> Result<(TopicPattern, Range<i32>)> {
+fn range(text: &str) -> Result<(NamePattern, Range<i32>)> {
     let (topic, indexes) = text.split_once(':').unwrap_or((text, "-"));
     let bound = |text: &str, open: i32| {
         if text.is_empty() {
@@ -194,7 +193,7 @@ fn range(text: &str) -> Result<(TopicPattern, Range<i32>)> {
         None => bound(indexes, 0)?..bound(indexes, i32::MAX)?.saturating_add(1),
     };
     Ok((
-        TopicPattern::new(if topic.is_empty() { ".*" } else { topic })?,
+        NamePattern::of_script(if topic.is_empty() { ".*" } else { topic })?,
         indexes,
     ))
 }
@@ -212,32 +211,7 @@ impl Script for DeleteRecords {
         );
         outln!("Executing records delete operation\nRecords delete operation completed:");
         for (topic_partition @ (topic, index), offset) in &offsets {
-            let deleted = cluster.retrying(|cluster| {
-                let entry = (
-                    topic_partition,
-                    DeleteRecordsPartition {
-                        partition_index: *index,
-                        offset: *offset,
-                    },
-                );
-                let requests =
-                    cluster.for_leaders(iter::once(entry), |entries| DeleteRecordsRequest {
-                        topics: by_topic(entries, |name, partitions| DeleteRecordsTopic {
-                            name,
-                            partitions,
-                        }),
-                        timeout_ms: TIMEOUT_MS,
-                    })?;
-                let result = cluster
-                    .call_all(&requests)?
-                    .into_iter()
-                    .flat_map(|response| response.topics)
-                    .flat_map(|topic| topic.partitions)
-                    .next()
-                    .context("the response has no partition")?;
-                check(result.error_code).map(|()| result.low_watermark)
-            });
-            match deleted {
+            match cluster.delete_records(topic_partition, *offset) {
                 Ok(start) => outln!("partition: {topic}-{index}\tlow_watermark: {start}"),
                 Err(error) => outln!(
                     "partition: {topic}-{index}\terror: {}",

@@ -22,7 +22,7 @@ pub(super) fn offsets(
     if group.members.is_empty() {
         return Ok(());
     }
-    let partitions = Vec::from_iter(streams_topology::active_partitions(group));
+    let partitions = Vec::from_iter(streams_topology::active_partitions(group)?);
     let online = cluster.with_leader(partitions.clone())?;
     let starts = cluster.offsets_at(&online, EARLIEST)?;
     let ends = cluster.offsets_at(&online, LATEST)?;

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::TopicPartition;
+use admin::cluster::assignment::Assignment;
 use admin::text::join;
+use anyhow::Result;
 use host::escape::escaped;
 use protocol::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
 use protocol::messages::{TopologyDescription, TopologyDescriptionNode};
@@ -31,20 +33,12 @@ pub(super) fn internal_topics(group: &DescribedGroup) -> BTreeSet<&String> {
 }
 
 /// The partitions that the members' active tasks read.
-pub(super) fn active_partitions(group: &DescribedGroup) -> BTreeSet<TopicPartition> {
-    let members = group.members.iter();
+pub(super) fn active_partitions(group: &DescribedGroup) -> Result<BTreeSet<TopicPartition>> {
     let mut partitions = BTreeSet::new();
-    for tasks in members.flat_map(|member| &member.assignment.active_tasks) {
-        for part in subtopologies(group).filter(|part| part.subtopology_id == tasks.subtopology_id)
-        {
-            let repartitioned = part.repartition_source_topics.iter();
-            let topics = (part.source_topics.iter()).chain(repartitioned.map(|topic| &topic.name));
-            for topic in topics {
-                partitions.extend(tasks.partitions.iter().map(|index| (topic.clone(), *index)));
-            }
-        }
+    for member in &group.members {
+        partitions.extend(Assignment::of_active_tasks(group, member).partitions()?);
     }
-    partitions
+    Ok(partitions)
 }
 
 /// Whether Kafka Streams would give this name to an internal topic of the application.

@@ -18,8 +18,8 @@ use protocol::types::Uuid;
 
 use crate::kafka_scripts::Script;
 use crate::kafka_scripts::runner::try_all;
+use crate::name_pattern::NamePattern;
 use crate::text::pair;
-use crate::topic_pattern::TopicPattern;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -129,7 +129,7 @@ impl Script for Topics {
             }
             return Ok(());
         }
-        let wanted = TopicPattern::new(name)?;
+        let wanted = NamePattern::of_script(name)?;
         let mut topics = cluster.all_topics()?;
         topics.retain(|name, topic| {
             let id = self.topic_id.filter(|id| self.describe && !id.is_zero());

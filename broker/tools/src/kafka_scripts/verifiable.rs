@@ -145,7 +145,8 @@ impl Script for VerifiableConsumer {
         ] {
             cluster.set_property(name, value.as_deref());
         }
-        let mut consumer = Consumer::new(Source::Topic(self.topic.clone()), self.reset_policy);
+        let mut consumer =
+            Consumer::new(Source::Topics(vec![self.topic.clone()]), self.reset_policy);
         consumer.count_max = self.max_messages.try_into().ok();
         consumer.close_timeout = Some(Duration::from_millis(self.close_timeout));
         let listed = |all: &Offsets| {

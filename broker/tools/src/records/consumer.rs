@@ -12,8 +12,8 @@ use admin::text::some_of;
 use anyhow::Result;
 use runtime::clock;
 
+use crate::name_pattern::NamePattern;
 use crate::output::Interruption;
-use crate::topic_pattern::TopicPattern;
 
 /// The interval of heartbeats, commits and checks for new partitions.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,10 +23,10 @@ const WAIT_MS: u16 = 200;
 
 #[derive(Debug)]
 pub(crate) enum Source {
-    /// Some partitions of one topic, without a group.
+    /// Some partitions, without a group.
     Partitions(Vec<TopicPartition>),
-    Topic(String),
-    Matching(TopicPattern),
+    Topics(Vec<String>),
+    Matching(NamePattern),
     Partition(TopicPartition),
 }
 
@@ -231,13 +231,19 @@ impl Source {
                 cluster.metadata(Some(&[&topic_partition.0]), false)?;
                 Ok(vec![topic_partition.clone()])
             }
-            Self::Topic(name) => {
-                cluster.metadata(Some(&[name]), false)?;
-                cluster.partitions_of(name)
+            Self::Topics(names) => {
+                let names: Vec<_> = names.iter().map(String::as_str).collect();
+                cluster.metadata(Some(&names), false)?;
+                let mut partitions = Vec::new();
+                for name in names {
+                    partitions.extend(cluster.partitions_of(name)?);
+                }
+                Ok(partitions)
             }
             Self::Partitions(topic_partitions) => {
-                let topic = topic_partitions.first().map(|(name, _)| name.as_str());
-                cluster.metadata(Some(topic.as_slice()), false)?;
+                let names = topic_partitions.iter().map(|(name, _)| name.as_str());
+                let names: BTreeSet<_> = names.collect();
+                cluster.metadata(Some(&Vec::from_iter(names)), false)?;
                 Ok(topic_partitions.clone())
             }
             Self::Matching(pattern) => {

@@ -19,6 +19,7 @@ pub(crate) struct LineFormat {
     pub(crate) header_separators: Option<[String; 3]>,
     pub(crate) key_separator: Option<String>,
     pub(crate) null_marker: Option<String>,
+    pub(crate) is_empty_value_null: bool,
     /// If set, a missing separator means that the part is absent, instead of being an error.
     pub(crate) is_lenient: bool,
     /// Headers that are added to every record.
@@ -28,10 +29,9 @@ pub(crate) struct LineFormat {
 /// Produces what `add` makes of each line of standard input. If it fails, the lines before are still produced.
 pub(crate) fn produce_lines(
     cluster: &mut Cluster,
-    topic: &str,
+    mut producer: Producer,
     mut add: impl FnMut(&mut Producer, &[u8]) -> Result<()>,
 ) -> Result<()> {
-    let mut producer = Producer::new(cluster, topic)?;
     let (sender, lines) = async_channel::bounded(BUFFERED_LINES_MAX);
     thread::spawn(move || {
         io::stdin()
@@ -55,7 +55,8 @@ pub(crate) fn produce_lines(
 
 impl LineFormat {
     pub(crate) fn produce(&self, cluster: &mut Cluster, topic: &str) -> Result<()> {
-        produce_lines(cluster, topic, |producer, line| self.add(producer, line))
+        let producer = Producer::new(cluster, topic)?;
+        produce_lines(cluster, producer, |producer, line| self.add(producer, line))
     }
 
     pub(crate) fn add(&self, producer: &mut Producer, mut line: &[u8]) -> Result<()> {
@@ -83,7 +84,9 @@ impl LineFormat {
             .key_separator
             .as_ref()
             .map_or(Ok(None), |separator| self.take(&mut line, separator))?;
-        producer.add(key, self.unless_null(line), &headers);
+        let is_tombstone = self.is_empty_value_null && line.is_empty();
+        let value = self.unless_null(line).filter(|_| !is_tombstone);
+        producer.add(key, value, &headers);
         Ok(())
     }
 

@@ -21,6 +21,11 @@ impl ClassicGroup {
         }
     }
 
+    /// Is empty if the subscriptions are unknown.
+    pub(crate) fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
+        self.subscribed.iter().flatten().map(String::as_str)
+    }
+
     /// Returns all topics of this generation's members, or `None` if they are not consumers or a
     /// subscription cannot be parsed.
     pub(super) fn subscription(&self) -> Option<BTreeSet<String>> {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use config::consumer_groups::Assignor;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::group::common::member_timers::MemberTimers;
@@ -187,6 +188,15 @@ impl ConsumerGroup {
     /// Whether some member subscribes to the topic, by name or by a pattern.
     pub(crate) fn subscribes_to(&self, topic: &str) -> bool {
         self.topic_counts.contains_key(topic) || self.matched.has(topic)
+    }
+
+    /// The partitions that members own.
+    pub(crate) fn owned_partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.owners.iter().flat_map(|(topic, partitions)| {
+            partitions
+                .keys()
+                .map(|index| PartitionId::new(*topic, *index))
+        })
     }
 
     pub(crate) fn state(&self) -> GroupState {

@@ -1,5 +1,7 @@
 //! Validates offset commits and offset fetches for a streams group. Pure.
 
+use std::collections::BTreeSet;
+
 use protocol::error_code::ErrorCode;
 
 use super::StreamsGroup;
@@ -21,6 +23,12 @@ impl StreamsGroup {
 
     pub(in crate::group) fn subscribes_to(&self, topic: &str) -> bool {
         !self.stored.is_empty() && self.subtopologies_reading(topic).next().is_some()
+    }
+
+    pub(in crate::group) fn input_topics(&self) -> BTreeSet<&str> {
+        let topology = self.stored.topology.iter();
+        let subtopologies = topology.flat_map(|topology| &topology.subtopologies);
+        subtopologies.flat_map(inputs).collect()
     }
 
     /// A member with a stale epoch may commit only for tasks that it has owned since that epoch.

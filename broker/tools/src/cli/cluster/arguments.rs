@@ -76,7 +76,7 @@ pub(crate) struct MaintenanceArguments {
     #[arg(long)]
     pub(crate) json: bool,
     /// How long to wait for leadership to move
-    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = crate::text::seconds::<u32>)]
     pub(crate) timeout: u32,
 }
 
@@ -121,7 +121,7 @@ pub(crate) struct StatusArguments {
     #[arg(long)]
     pub(crate) wait: bool,
     /// Begin no further check after this time [default: no limit]
-    #[arg(long, value_name = "SECONDS", requires = "wait")]
+    #[arg(long, value_name = "SECONDS", requires = "wait", value_parser = crate::text::seconds::<u64>)]
     pub(crate) timeout: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! Reads the newest records of a topic. Shell.
+//! Reads the newest records of some partitions. Shell.
 //!
 //! Offsets do not count records: compaction and transactions leave gaps. So a first pass reads backwards in growing windows
 //! and keeps only offsets and timestamps. A second pass reads the records that were selected from those.
@@ -22,10 +22,10 @@ struct Candidate {
     timestamp: i64,
 }
 
-/// The last records of each partition index, in the order of their offsets.
-type Candidates = BTreeMap<i32, Vec<Candidate>>;
+/// The last records of each partition, in the order of their offsets.
+type Candidates = BTreeMap<TopicPartition, Vec<Candidate>>;
 
-/// The lines of the newest `count` records between two positions, oldest first. The partitions belong to one topic.
+/// The lines of the newest `count` records between two positions, oldest first.
 pub(super) fn read(
     cluster: &mut Cluster,
     partitions: &[TopicPartition],
@@ -35,19 +35,23 @@ pub(super) fn read(
 ) -> Result<Vec<Vec<u8>>> {
     let starts = cluster.resolve_position(partitions, from, &Offsets::new())?;
     let ends = cluster.resolve_end(partitions, until)?;
-    let selected = newest(candidates(cluster, &starts, ends.clone(), count)?, count);
-    // Going backwards, the lowest offset of each partition comes last, and stays.
-    let first_offsets: BTreeMap<i32, i64> = selected.iter().rev().copied().collect();
-    let starts = partitions
-        .iter()
-        .filter_map(|partition| Some((partition.clone(), *first_offsets.get(&partition.1)?)));
+    let candidates = candidates(cluster, &starts, ends.clone(), count)?;
+    let selected = newest(&candidates, count);
+    let mut starts = Offsets::new();
+    for (partition, offset) in &selected {
+        if !starts.contains_key(*partition) {
+            starts.insert((*partition).clone(), *offset);
+        }
+    }
     let memory = cluster.memory;
     let mut lines = BTreeMap::new();
     let mut bytes = 0;
-    read_ranges(cluster, starts.collect(), ends, |consumed| {
+    read_ranges(cluster, starts, ends, |consumed| {
         let line = line(consumed)?;
         bytes += LINE_BYTES + line.len();
-        lines.insert((consumed.topic_partition.1, consumed.offset), line);
+        if let Some((partition, _)) = candidates.get_key_value(consumed.topic_partition) {
+            lines.insert((partition, consumed.offset), line);
+        }
         memory.check("the records of --last", bytes)
     })?;
     Ok(selected
@@ -70,7 +74,7 @@ fn candidates(
     loop {
         let windows = ends.iter().filter_map(|(partition, end)| {
             let start = *starts.get(partition)?;
-            let found = candidates.get(&partition.1).map_or(0, Vec::len);
+            let found = candidates.get(partition).map_or(0, Vec::len);
             (found < count && start < *end)
                 .then(|| (partition.clone(), start.max(end.saturating_sub(window))))
         });
@@ -83,7 +87,7 @@ fn candidates(
                 offset, timestamp, ..
             } = *consumed;
             candidates
-                .entry(consumed.topic_partition.1)
+                .entry(consumed.topic_partition.clone())
                 .or_default()
                 .push(Candidate { offset, timestamp });
             total += 1;
@@ -98,27 +102,23 @@ fn candidates(
     Ok(candidates)
 }
 
-/// Merges the partitions from their ends by timestamp, so each keeps the order of its offsets. Returns partition indexes and
+/// Merges the partitions from their ends by timestamp, so each keeps the order of its offsets. Returns partitions and
 /// offsets, oldest first.
-fn newest(mut candidates: Candidates, count: usize) -> Vec<(i32, i64)> {
-    let take_last = |index: i32, records: &mut Vec<Candidate>| {
-        let record = records.pop()?;
-        Some((record.timestamp, index, record.offset))
+fn newest(candidates: &Candidates, count: usize) -> Vec<(&TopicPartition, i64)> {
+    let head = |partition, remaining: usize| {
+        let index = remaining.checked_sub(1)?;
+        Some((candidates[partition][index].timestamp, partition, index))
     };
-    let mut heads: BinaryHeap<_> = candidates
-        .iter_mut()
-        .filter_map(|(index, records)| take_last(*index, records))
+    let mut heads: BinaryHeap<(i64, &TopicPartition, usize)> = candidates
+        .iter()
+        .filter_map(|(partition, records)| head(partition, records.len()))
         .collect();
     let mut selected = Vec::new();
     while selected.len() < count
-        && let Some((_, index, offset)) = heads.pop()
+        && let Some((_, partition, index)) = heads.pop()
     {
-        selected.push((index, offset));
-        heads.extend(
-            candidates
-                .get_mut(&index)
-                .and_then(|records| take_last(index, records)),
-        );
+        selected.push((partition, candidates[partition][index].offset));
+        heads.extend(head(partition, index));
     }
     selected.reverse();
     selected
@@ -152,12 +152,17 @@ mod tests {
                 .map(|&(offset, timestamp)| Candidate { offset, timestamp })
                 .collect()
         };
+        let first = ("a".to_owned(), 0);
+        let second = ("b".to_owned(), 0);
         let candidates = Candidates::from([
-            (0, records(&[(0, 10), (5, 50), (6, 30)])),
-            (1, records(&[(0, 20), (1, 40)])),
+            (first.clone(), records(&[(0, 10), (5, 50), (6, 30)])),
+            (second.clone(), records(&[(0, 20), (1, 40)])),
         ]);
-        assert_eq!(newest(candidates.clone(), 3), [(0, 5), (0, 6), (1, 1)]);
-        assert_eq!(newest(candidates.clone(), 9).len(), 5);
-        assert_eq!(newest(candidates, 0), []);
+        assert_eq!(
+            newest(&candidates, 3),
+            [(&first, 5), (&first, 6), (&second, 1)]
+        );
+        assert_eq!(newest(&candidates, 9).len(), 5);
+        assert_eq!(newest(&candidates, 0), []);
     }
 }

@@ -22,10 +22,12 @@ use schemas::{Decoder, Decoding, Registry};
 
 use self::printer::{Layout, Printer};
 use self::template::Template;
-use crate::client_commands::Action;
 use crate::client_commands::report::Output;
+use crate::client_commands::{Action, selection};
+use crate::name_pattern::NamePattern;
 use crate::records::consumer::{Consumer, Event, RefusedRecord, Source};
 use crate::target::PROFILE_PROPERTY;
+use crate::text::seconds;
 
 const RAW: &str = "raw";
 
@@ -37,7 +39,11 @@ const RAW: &str = "raw";
     sizes, %h headers, %%, and the escapes \\n, \\r, \\t, \\0 and \\\\."
 )]
 pub(crate) struct ConsumeArguments {
-    topic: String,
+    #[arg(required = true)]
+    topics: Vec<String>,
+    /// The topics are regular expressions, which match whole names and no internal topic
+    #[arg(short, long, conflicts_with = "partition")]
+    regex: bool,
     /// Start at this position, unless the group has a committed offset
     #[arg(
         long,
@@ -52,7 +58,7 @@ pub(crate) struct ConsumeArguments {
     /// Print the newest N records, oldest first, and exit
     #[arg(long, value_name = "N", conflicts_with_all = ["group", "count", "idle"])]
     last: Option<usize>,
-    /// Consume only this partition
+    /// Consume only this partition of one topic
     #[arg(short, long, conflicts_with = "group")]
     partition: Option<i32>,
     /// Consume as a member of this group, and commit offsets
@@ -62,7 +68,7 @@ pub(crate) struct ConsumeArguments {
     #[arg(short = 'n', long)]
     count: Option<u64>,
     /// Exit when no record has arrived for this long
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds::<u32>)]
     idle: Option<u32>,
     /// What to print for each record, such as '%p:%o %k %v\n' [default: '%v\n']
     #[arg(short, long)]
@@ -90,10 +96,20 @@ fn decodings() -> impl TypedValueParser<Value = DecodingOption> {
 impl Action for ConsumeArguments {
     fn needs(&self) -> Vec<Access> {
         let group = self.group.iter().map(|group| Access::group("Read", group));
-        group.chain([Access::topic("Read", &self.topic)]).collect()
+        if self.regex {
+            return group.chain([Access::every_topic("Read")]).collect();
+        }
+        let topics = self.topics.iter().map(|topic| Access::topic("Read", topic));
+        group.chain(topics).collect()
     }
 
-    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+    fn run(mut self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        self.topics.sort_unstable();
+        self.topics.dedup();
+        ensure!(
+            self.partition.is_none() || self.topics.len() == 1,
+            "--partition needs a single topic"
+        );
         cluster.set_property("group.id", self.group.as_deref());
         let printer = self.printer(cluster, output.is_json)?;
         let line = |consumed: &Consumed<'_>| printer.line(consumed);
@@ -104,8 +120,15 @@ impl Action for ConsumeArguments {
                 _ if self.until.is_some() && cluster.property("group.id").is_none() => {
                     Source::Partitions(self.readable_partitions(cluster, output)?)
                 }
-                Some(index) => Source::Partition((self.topic, index)),
-                None => Source::Topic(self.topic),
+                Some(index) => Source::Partition((self.topics.remove(0), index)),
+                None if self.regex => {
+                    let pattern = NamePattern::any_of(&self.topics)?;
+                    if selection::matching_topics(cluster, &pattern)?.is_empty() {
+                        errln!("Waiting for a topic that matches");
+                    }
+                    Source::Matching(pattern)
+                }
+                None => Source::Topics(self.topics),
             };
             if matches!(&source, Source::Partitions(partitions) if partitions.is_empty()) {
                 return Ok(());
@@ -169,14 +192,16 @@ impl ConsumeArguments {
         cluster: &mut Cluster,
         output: &mut Output,
     ) -> Result<Vec<TopicPartition>> {
-        let all = match self.partition {
-            Some(index) => {
-                let partition = (self.topic.clone(), index);
+        let mut all = Vec::new();
+        for topic in selection::topics(cluster, &self.topics, self.regex)? {
+            if let Some(index) = self.partition {
+                let partition = (topic, index);
                 cluster.partition(&partition)?;
-                vec![partition]
+                all.push(partition);
+            } else {
+                all.extend(cluster.partitions_of(&topic)?);
             }
-            None => cluster.partitions_of(&self.topic)?,
-        };
+        }
         let readable = despite_unreachable_brokers(cluster, &mut output.failures, |cluster| {
             let online = cluster.with_leader(all.clone())?;
             cluster.offsets_at(&online, LATEST)
@@ -185,9 +210,9 @@ impl ConsumeArguments {
             let missing = all
                 .iter()
                 .filter(|partition| !readable.contains_key(partition));
-            let indexes = some_of(missing.map(|(_, index)| index));
+            let names = some_of(missing.map(|(topic, index)| format!("{topic}-{index}")));
             output.failures.push(anyhow!(
-                "partitions without a reachable leader were not read: {indexes}"
+                "partitions without a reachable leader were not read: {names}"
             ));
         }
         Ok(readable.into_keys().collect())

@@ -123,7 +123,7 @@ impl Bundle<'_> {
         self.add("partitions.json", "Describe", partitions)?;
         self.add("topic-configs.json", "DescribeConfigs", topic_configs)?;
         self.add("groups.json", "Describe", |cluster| {
-            views::groups(cluster).map(Value::from)
+            admin::group_views::list(cluster).map(Value::from)
         })?;
         self.add("quotas.json", "DescribeConfigs", |cluster| {
             views::quotas(cluster).map(Value::from)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::builder::RangedI64ValueParser;
 use clap::{Args, value_parser};
-use config::setting::size_unit;
+use config::units::parse_bytes;
 use operations::reassign::{MoveLimits, STALL_TIMEOUT};
 
 use crate::target::Target;
@@ -82,7 +82,7 @@ pub(crate) struct PaceArguments {
     #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     throttle: Option<Rate>,
     /// Report a reassignment that has not advanced for this long
-    #[arg(long, value_name = "SECONDS", default_value_t = STALL_TIMEOUT.as_secs(), value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "SECONDS", default_value_t = STALL_TIMEOUT.as_secs(), value_parser = crate::text::positive_seconds::<u64>)]
     stall_timeout: u64,
 }
 
@@ -112,14 +112,7 @@ fn parse_rate(text: &str) -> Result<Rate, &'static str> {
     if text == "off" {
         return Ok(Rate(None));
     }
-    let (number, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
-    let unit = if unit.is_empty() {
-        Some(1)
-    } else {
-        size_unit(unit)
-    };
-    let bytes = unit.and_then(|unit| number.parse::<i64>().ok()?.checked_mul(unit));
-    match bytes {
+    match parse_bytes(text) {
         Some(bytes @ 1..) => Ok(Rate(Some(bytes.unsigned_abs()))),
         Some(_) | None => Err("expected bytes per second above 0, such as 50MiB, or off"),
     }
@@ -149,7 +142,7 @@ mod tests {
         assert_eq!(parse_rate("1000"), Ok(Rate(Some(1000))));
         assert_eq!(parse_rate("2MiB"), Ok(Rate(Some(2 << 20))));
         assert_eq!(parse_rate("off"), Ok(Rate(None)));
-        for wrong in ["", "0", "-1", "MiB", "1.5G", "fast", "9999999999TiB"] {
+        for wrong in ["", "0", "-1", "MiB", "1,5G", "fast", "9999999999TiB"] {
             assert!(parse_rate(wrong).is_err(), "{wrong}");
         }
     }
