@@ -104,6 +104,11 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     let wants_highest_rate =
         workload.producer_rate == 0.0 && !workload.is_closed() && workload.producers() > 0;
     if wants_highest_rate {
+        arguments.load.check_for_search().map_err(|error| {
+            Failure::Usage(anyhow!(
+                "{error}, which a load without a rate starts; add --rate or --closed"
+            ))
+        })?;
         let slo = DEFAULT_SLO.parse()?;
         let plan = SearchPlan {
             slo: &slo,
@@ -174,6 +179,11 @@ fn code_of(outcome: &Outcome, complaints: &[String]) -> ExitCode {
 }
 
 fn search(arguments: &SearchArguments) -> Result<ExitCode, Failure> {
+    arguments.run.load.check_for_search().map_err(|error| {
+        Failure::Usage(anyhow!(
+            "{error}; its steps are set by --from, --settle, --hold and --confirm"
+        ))
+    })?;
     let (workload, options) = resolve(&arguments.run, Workload::default())?;
     let plan = SearchPlan {
         slo: &arguments.slo,

@@ -281,8 +281,7 @@ fn warn_of_overridden_min_isr(settings: &Settings, image: &ClusterImage) {
     {
         tracing::warn!(
             "{MIN_ISR}={configured} of this node's configuration is ignored: the cluster-wide value is {stored}. To change it: \
-             kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --add-config \
-             {MIN_ISR}={configured}"
+             millrace config set broker \"\" {MIN_ISR}={configured}"
         );
     }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use clap::Args;
 
 use crate::workload::arrivals::{Arrivals, Profile};
@@ -174,6 +174,23 @@ impl LoadArguments {
         }
         workload.check()?;
         Ok((workload, bootstrap))
+    }
+
+    /// Fails if an option sets what a search chooses by itself: the rate, and how long it is held.
+    pub(crate) fn check_for_search(&self) -> Result<()> {
+        let has_rate = self.rate.is_some_and(|rate| rate.records(1.0) > 0.0);
+        let options = [
+            ("--rate", has_rate),
+            ("--closed", self.closed),
+            ("--outstanding", self.outstanding.is_some()),
+            ("--records", self.records.is_some()),
+            ("--duration", self.duration.is_some()),
+            ("--warm-up", self.warm_up.is_some()),
+        ];
+        match options.into_iter().find(|(_, is_given)| *is_given) {
+            Some((option, _)) => bail!("{option} has no effect on a search for the highest rate"),
+            None => Ok(()),
+        }
     }
 
     /// Returns the named workload. A preset's `min.insync.replicas` is returned separately, because

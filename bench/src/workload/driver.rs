@@ -46,8 +46,7 @@ pub(crate) fn parse_workload(text: &str) -> Result<Workload> {
 
 /// Puts a driver file's settings into the workload; returns the bootstrap servers that it names.
 pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<String>> {
-    let text = std::fs::read_to_string(path);
-    let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
+    let text = super::yaml_file::read(path)?;
     merge(&text, workload).map_err(|error| anyhow!("{}: {error}", path.display()))
 }
 

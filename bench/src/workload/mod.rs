@@ -15,6 +15,7 @@ pub(crate) mod payloads;
 pub(crate) mod presets;
 pub(crate) mod sizes;
 pub(crate) mod units;
+mod yaml_file;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -164,8 +165,7 @@ impl Workload {
     /// Reads a workload file, ours or the OpenMessaging Benchmark's. A payload file is looked for
     /// beside it and one folder above, where that benchmark has them.
     pub(crate) fn read(path: &Path, parse: fn(&str) -> Result<Self>) -> Result<Self> {
-        let text = std::fs::read_to_string(path);
-        let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
+        let text = yaml_file::read(path)?;
         let mut workload = parse(&text).map_err(|error| anyhow!("{}: {error}", path.display()))?;
         let directory = path.parent().unwrap_or_else(|| Path::new(""));
         let files = [&mut workload.payload_file, &mut workload.payload_lines];

@@ -34,6 +34,7 @@ mod memory;
 pub mod monitoring;
 mod notices;
 pub mod older_releases;
+pub mod overridden;
 pub mod pattern;
 pub mod problem;
 pub mod properties;

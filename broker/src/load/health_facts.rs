@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::rc::Rc;
 
-use admin::broker_status::{HealthFacts, SlowDirectory};
+use admin::broker_status::{HealthFacts, OverriddenSetting, SlowDirectory};
 use host::memory::{Pressure, pressure};
 use operations::health::default_replication_factors;
 
@@ -30,6 +30,7 @@ pub(super) async fn of(shard: &Rc<Shard>) -> HealthFacts {
         disk_reserve_bytes: shard.settings.limits.disk_reserve_bytes,
         is_memory_exhausted: pressure() == Pressure::Critical,
         default_replication_factors: default_replication_factors(&shard.settings),
+        overridden_settings: overridden_settings(shard),
         ..HealthFacts::default()
     };
     add_background_failures(shard, &mut facts).await;
@@ -48,6 +49,17 @@ async fn add_background_failures(shard: &Rc<Shard>, facts: &mut HealthFacts) {
         facts.uncleanable_count += cleaner.uncleanable;
         facts.cleaner_error = facts.cleaner_error.take().or(cleaner.error);
     }
+}
+
+fn overridden_settings(shard: &Shard) -> Vec<OverriddenSetting> {
+    let settings = shard.current_settings.borrow();
+    config::overridden::find(settings.layers())
+        .map(|found| OverriddenSetting {
+            name: found.name.to_owned(),
+            stored_name: found.stored_name.to_owned(),
+            is_cluster_wide: found.is_cluster_wide,
+        })
+        .collect()
 }
 
 fn slow_directories(shard: &Shard) -> Vec<SlowDirectory> {

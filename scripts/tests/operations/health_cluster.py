@@ -48,6 +48,16 @@ def wait_for_problems(cluster, condition, what):
     wait_until(lambda: condition(status(cluster.bootstrap).problems()), what, backoff=0.5)
 
 
+def wait_for_overridden_settings(cluster, count):
+    """Returns their messages. The cluster must be healthy."""
+
+    def messages():
+        return [row["message"] for row in wait_for_status(cluster).of("problem") if row["name"] == "overridden_setting"]
+
+    wait_until(lambda: len(messages()) == count, f"{count} settings are overridden", backoff=0.5)
+    return messages()
+
+
 def probe(node, path):
     try:
         return http_client.request(node.http_address, path)

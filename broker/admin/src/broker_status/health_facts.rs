@@ -31,6 +31,19 @@ pub struct HealthFacts {
     pub reached_limits: BTreeSet<String>,
     /// The default replication factor of each internal topic for which the broker has none configured.
     pub default_replication_factors: BTreeMap<String, usize>,
+    pub overridden_settings: Vec<OverriddenSetting>,
+}
+
+/// A setting of the broker's static configuration for which a dynamic config has another value. The values are left
+/// out, because reading them requires `DescribeConfigs`, and one may be a password.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OverriddenSetting {
+    pub name: String,
+    /// The name of the dynamic config, which can be a synonym.
+    pub stored_name: String,
+    /// Whether the dynamic config is for all brokers.
+    pub is_cluster_wide: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

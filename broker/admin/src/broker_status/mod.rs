@@ -17,7 +17,9 @@ use anyhow::{Context as _, Result};
 use client::ConnectionError;
 
 pub use self::diagnosis::{WRITES_PER_SHARD, diagnose};
-pub use self::health_facts::{HealthFacts, SlowDirectory, UnavailablePartitions};
+pub use self::health_facts::{
+    HealthFacts, OverriddenSetting, SlowDirectory, UnavailablePartitions,
+};
 pub use self::load::{
     ClientLoad, CpuQuota, DiskLoad, LimitedProducer, Load, PartitionLoad, ShardLoad, ShardStall,
     SlowFollower,

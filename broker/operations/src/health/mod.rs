@@ -8,6 +8,7 @@ mod eligible_leaders;
 mod evidence;
 mod gather;
 mod internal_topics;
+mod overridden_settings;
 mod problem;
 mod quorum;
 mod report;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::evidence::{Broker, BrokerState, Condition, Evidence};
 use super::quorum::{Controller, ControllerState};
 use super::report::{BrokerReport, Report, TopicReport};
-use super::{addresses, internal_topics};
+use super::{addresses, internal_topics, overridden_settings};
 
 pub(super) const NO_QUORUM: &str = "no controller leads: nothing can change until a majority of the voters is back, and the metadata may be stale";
 pub(super) const STALE_METADATA: &str = "the metadata may be stale: it comes from a broker that is not known to follow the active controller";
@@ -50,6 +50,7 @@ pub enum ProblemKind {
     SlowBroker,
     UnknownStatus,
     IdleThrottle,
+    OverriddenSetting,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -101,6 +102,7 @@ impl ProblemKind {
             Self::SlowBroker => "slow_broker",
             Self::UnknownStatus => "unknown_status",
             Self::IdleThrottle => "idle_throttle",
+            Self::OverriddenSetting => "overridden_setting",
         }
     }
 
@@ -131,7 +133,8 @@ impl ProblemKind {
             | Self::DiskSaturated
             | Self::SlowBroker
             | Self::UnknownStatus
-            | Self::IdleThrottle => Severity::Notice,
+            | Self::IdleThrottle
+            | Self::OverriddenSetting => Severity::Notice,
         };
         Problem {
             kind: self,
@@ -159,6 +162,7 @@ pub(super) fn problems(report: &Report, evidence: &Evidence) -> Vec<Problem> {
     problems.extend(addresses::problems(evidence));
     problems.extend(internal_topics::problems(evidence));
     problems.extend(idle_throttles(report));
+    problems.extend(overridden_settings::problems(evidence));
     problems.sort_by_key(|problem| problem.kind);
     problems
 }

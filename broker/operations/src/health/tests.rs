@@ -553,6 +553,26 @@ fn failures_of_the_tier_and_of_the_cleaner_are_warnings_with_their_errors() {
 }
 
 #[test]
+fn an_overridden_setting_is_one_notice_for_all_its_brokers() {
+    let mut status = BrokerStatus::default();
+    status.health.overridden_settings = vec![admin::broker_status::OverriddenSetting {
+        name: String::from("log.retention.hours"),
+        stored_name: String::from("log.retention.ms"),
+        is_cluster_wide: true,
+    }];
+    let mut evidence = cluster(Vec::new());
+    for id in [1, 3] {
+        evidence.details.entry(id).or_default().status = Some(status.clone());
+    }
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::OverriddenSetting]);
+    let report = Report::new(&evidence);
+    assert!(report.is_healthy);
+    let message = &report.problems[0].message;
+    assert!(message.starts_with("log.retention.hours in the configuration of brokers 1, 3 "));
+    assert!(message.contains(r#"`millrace config set broker "" log.retention.ms=VALUE`"#));
+}
+
+#[test]
 fn a_broker_that_is_cut_off_is_named_until_it_is_fenced() {
     let mut evidence = cluster(Vec::new());
     evidence.cut_off = Some(3);

@@ -76,6 +76,8 @@ pub(crate) enum Command {
     /// Prepare a pod of the Helm chart: discover its cluster, zone and load balancer
     #[command(subcommand)]
     Kubernetes(KubernetesCommand),
+    /// Print the version
+    Version,
 }
 
 #[derive(Args, Clone, Debug, Default)]

@@ -106,6 +106,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
         }
         Some(Command::Log(command)) => log::run(&command),
         Some(Command::Storage(command)) => storage::run(&command),
+        Some(Command::Version) => print(&CommandLine::command().render_version()),
     }
 }
 
@@ -173,6 +174,15 @@ fn configure(
             host_name: host_name::canonical,
         },
     )
+}
+
+/// The settings of the node that has this configuration file.
+pub(crate) fn node_settings(file: &Path) -> Result<Settings, ConfigError> {
+    let arguments = StartArguments {
+        file: Some(file.to_owned()),
+        ..StartArguments::default()
+    };
+    configure_like_service(arguments).map(|(settings, _)| settings)
 }
 
 /// For the commands that work on a node's files: with the service's file, they get the default that its unit passes.

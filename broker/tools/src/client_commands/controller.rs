@@ -1,7 +1,7 @@
 //! `millrace controller`. Shell.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use admin::cluster::denial::Access;
 use admin::cluster::voters::{NewVoter, parse_directory_id};
@@ -44,9 +44,19 @@ pub(crate) struct Add {
     /// The address at which the other nodes reach it; may be repeated, in the order of controller.listener.names
     #[arg(long, value_name = "NAME://HOST:PORT", value_parser = parse_listener)]
     listener: Vec<Listener>,
-    /// Take the id and the listeners from its configuration file, on its own machine
+    /// Take the id and the listeners from its configuration file, on its own machine. Without -b or a profile,
+    /// connect to the addresses in that file
     #[arg(short, long, value_name = "server.properties", conflicts_with_all = ["id", "listener"])]
     config: Option<PathBuf>,
+}
+
+impl ControllerAction {
+    pub(super) fn node_file(&self) -> Option<&Path> {
+        match self {
+            Self::Add(arguments) => arguments.config.as_deref(),
+            Self::List | Self::Remove { .. } => None,
+        }
+    }
 }
 
 impl Action for ControllerAction {

@@ -11,7 +11,7 @@ mod password;
 mod produce;
 mod profile;
 mod quota;
-mod report;
+pub(crate) mod report;
 mod selection;
 mod top;
 mod topic;
@@ -65,7 +65,12 @@ impl ClientCommand {
             Self::User(command) => run(command),
             Self::Quota(command) => run(command),
             Self::Transaction(command) => run(command),
-            Self::Controller(command) => run(command),
+            Self::Controller(mut command) => {
+                command
+                    .target
+                    .set_node_file(command.what.action.node_file());
+                run(command)
+            }
             Self::Produce(command) => run(command),
             Self::Top(command) => run(command),
             Self::Consume(mut command) => {

@@ -43,7 +43,7 @@ impl Output {
     }
 }
 
-pub(super) fn warn(text: &str) {
+pub(crate) fn warn(text: &str) {
     errln!("millrace: warning: {}", escaped(text));
 }
 

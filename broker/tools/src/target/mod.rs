@@ -1,24 +1,30 @@
 //! The options that select the cluster and the client's credentials. Shell.
 
+mod node_addresses;
 pub(crate) mod profile;
 pub(crate) mod profile_store;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use admin::cluster::{Cluster, ConnectOptions};
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::Args;
 use config::client_properties::{Properties, complete, read_properties, to_layers};
+use config::listeners::SecurityProtocol;
 use config::load::process_environment;
 use security::outbound;
 
+use self::node_addresses::Servers;
 use self::profile::{Choice, REGISTRY_URL, SERVERS};
 use self::profile_store::ProfileStore;
+use crate::cli::node_settings;
+use crate::client_commands::report::warn;
 use crate::text::pair;
 
 /// The client property that holds the name of the profile in use.
 pub(crate) const PROFILE_PROPERTY: &str = "millrace.profile";
+const DEFAULT_SERVER: &str = "127.0.0.1:9092";
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct Target {
@@ -30,6 +36,9 @@ pub(crate) struct Target {
     /// Kafka's scripts never use a profile: their command lines mean the same everywhere.
     #[arg(skip)]
     is_script: bool,
+    /// The configuration file of a node, whose addresses apply if neither an option nor a profile has any.
+    #[arg(skip)]
+    node_file: Option<PathBuf>,
 }
 
 /// The options that become client properties.
@@ -74,12 +83,35 @@ impl Target {
             },
             profile: None,
             is_script: true,
+            node_file: None,
         }
     }
 
     pub(crate) fn set_schema_registry(&mut self, url: &str) {
         let property = (REGISTRY_URL.to_owned(), url.to_owned());
         self.options.command_property.push(property);
+    }
+
+    pub(crate) fn set_node_file(&mut self, file: Option<&Path>) {
+        self.node_file = file.map(Path::to_owned);
+    }
+
+    /// The node's file can be one that only Apache Kafka accepts, so a failure to load it is only a warning.
+    fn servers(&self, properties: &Properties) -> Result<Servers> {
+        let given = properties.get(SERVERS).map(String::as_str);
+        if let (None, Some(file)) = (given, &self.node_file) {
+            match servers_in(file, properties) {
+                Ok(servers) => return Ok(servers),
+                Err(error) => warn(&format!(
+                    "connecting to {DEFAULT_SERVER}, because the addresses in {} cannot be used: {error}",
+                    file.display()
+                )),
+            }
+        }
+        Ok(Servers {
+            addresses: profile::parse_servers(given.unwrap_or(DEFAULT_SERVER))?,
+            are_controllers: false,
+        })
     }
 
     /// The properties of the command line, over those of the profile if one applies.
@@ -103,11 +135,9 @@ impl Target {
     pub(crate) fn open(&self, client_id: &str, retry_timeout: Duration) -> Result<Cluster> {
         let properties = self.properties()?;
         let properties = complete(properties, &process_environment())?;
-        let servers = properties
-            .get(SERVERS)
-            .map_or("127.0.0.1:9092", String::as_str);
+        let servers = self.servers(&properties)?;
         let route = ConnectOptions {
-            servers: profile::parse_servers(servers)?,
+            servers: servers.addresses,
             security: outbound::of_tool(&to_layers(&properties))?,
             client_id: properties
                 .get("client.id")
@@ -117,6 +147,21 @@ impl Target {
         };
         let mut cluster = Cluster::new(route, retry_timeout)?;
         cluster.properties = properties;
+        if servers.are_controllers {
+            cluster.connect_to_controllers()?;
+        }
         Ok(cluster)
     }
+}
+
+fn servers_in(node_file: &Path, properties: &Properties) -> Result<Servers> {
+    let name = properties.get("security.protocol");
+    let protocol = name.and_then(|name| SecurityProtocol::parse(name.trim()));
+    let protocol = protocol.unwrap_or(SecurityProtocol::Plaintext);
+    node_addresses::of(&node_settings(node_file)?, protocol).with_context(|| {
+        format!(
+            "none has the client's security.protocol, {}",
+            protocol.name()
+        )
+    })
 }

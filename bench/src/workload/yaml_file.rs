@@ -1,0 +1,24 @@
+//! Reads the text of a workload file or a driver file. Shell.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Result, anyhow, ensure};
+use serde::de::IgnoredAny;
+
+/// Every key has a default, so an empty file, as a failed download leaves it, would otherwise be a valid load.
+pub(super) fn read(path: &Path) -> Result<String> {
+    let text = std::fs::read_to_string(path);
+    let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
+    ensure!(
+        !is_empty(&text),
+        "{}: the file has no settings",
+        path.display()
+    );
+    Ok(text)
+}
+
+fn is_empty(text: &str) -> bool {
+    let keys = serde_saphyr::from_str::<Option<BTreeMap<String, IgnoredAny>>>(text);
+    keys.is_ok_and(|keys| keys.unwrap_or_default().is_empty())
+}
