@@ -57,6 +57,8 @@ WITHOUT_EFFECT = {
         "These are accepted. `millrace config --doc` has their defaults, and what they mean in Kafka.",
     ),
 }
+# The default in the binary's table applies to these only if the machine's memory is unknown.
+DERIVED_DEFAULTS = {"millrace.partitions.max": "depends on the memory"}
 
 
 @dataclass(frozen=True)
@@ -73,7 +75,7 @@ class Setting:
     def description(self) -> tuple[str, str, str]:
         return (
             self.type,
-            self.default,
+            DERIVED_DEFAULTS.get(self.name, self.default),
             f"{self.meaning} **In Millrace:** {self.reason}." if self.reason else self.meaning,
         )
 

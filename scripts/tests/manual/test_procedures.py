@@ -1,22 +1,14 @@
 """The manual's rolling restart, recovery from a full disk and migration with MirrorMaker work as they are printed."""
 
-import os
 import re
 
 import pytest
 
-import paths
 import releases
 from harness import KIB, MIB, TIMEOUT, KafkaNode, kcat, run, wait_until
 from servers import JvmServer
-from tests.manual.sections import blocks
+from tests.manual.sections import blocks, follow
 from tests.outages import small_disks
-
-
-def follow(commands, status=0, **variables):
-    """The shell goes on after an error, as an interactive one does."""
-    path = os.pathsep.join([str(paths.MILLRACE.parent), os.environ["PATH"]])
-    return run("bash", "-uc", commands, status=status, environment={"PATH": path, **variables}).stdout
 
 
 def start_three_nodes(cluster):
