@@ -9,12 +9,11 @@ const BINARY_UNITS: [(&str, i64); 4] = [
     ("MiB", 1 << 20),
     ("KiB", 1 << 10),
 ];
-const TIME_UNITS: [(&str, i64); 5] = [
+const TIME_UNITS: [(&str, i64); 4] = [
     ("d", 86_400_000),
     ("h", 3_600_000),
     ("m", 60_000),
     ("s", 1000),
-    ("ms", 1),
 ];
 
 /// What a prefix without `i` means, as in `100MB` or `100M`. `100MiB` is always binary.

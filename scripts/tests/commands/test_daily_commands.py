@@ -109,10 +109,14 @@ def test_topics_are_created_and_deleted_by_the_list_and_by_pattern(cluster):
     shell.fails("topic create 'not valid' --if-not-exists")
     commit(cluster, "billing", "orders", {0: 0})
     tests = [f"test-{letter}" for letter in "abcd"]
-    assert shell.column("topic delete --regex 'test-.*'", "topic") == shell.column("topic list 'test-.'", "topic") == tests
+    assert (
+        shell.column("topic delete --regex 'test-.*'", "topic") == shell.column("topic list 'test-.'", "topic") == tests
+    )
 
     shell.run("config set topic orders segment.ms=1h30m")
-    configs = {row["setting"]: (row["value"], row["with_unit"]) for row in shell.rows("config get topic orders --units")}
+    configs = {
+        row["setting"]: (row["value"], row["with_unit"]) for row in shell.rows("config get topic orders --units")
+    }
     assert configs["retention.bytes"] == ("1610612736", "1536MiB")
     assert configs["segment.ms"] == ("5400000", "90m")
     assert shell.column("topic describe orders --summary", "retention_time") == [172_800_000]
