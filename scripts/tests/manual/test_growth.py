@@ -1,4 +1,4 @@
-"""A standalone node grows to three as the manual prints it, and the cluster then survives the loss of a node or disk."""
+"""A standalone node grows to three as the manual prints it, and then survives the loss of a node and its disk."""
 
 import contextlib
 import re
