@@ -10,10 +10,13 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use planner::{Broker, Disk, Goal, Partition, Status, plan};
+use planner::{
+    Broker, Disk, Goal, Measure, Partition, Rates, Status, TrafficPlan, plan, plan_by_traffic,
+};
 
 const PARTITIONS: usize = 100_000;
 const FACTOR: usize = 3;
+const TOLERANCE: f64 = 0.1;
 const TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The numbers of brokers before and after, and the racks that they take in turn.
@@ -63,7 +66,56 @@ fn partitions(brokers: &[Broker], per_topic: usize) -> Vec<Partition> {
     (0..PARTITIONS).map(partition).collect()
 }
 
-fn main() -> ExitCode {
+/// Zipf's distribution, flattened so that no partition is a broker's share, with up to three consumers.
+fn rates() -> Vec<Rates> {
+    let mut random = Rng::with_seed(2);
+    let rates = |_| {
+        let produced = 1e9 / random.usize(100..PARTITIONS) as f64;
+        Rates {
+            produced,
+            fetched: produced * f64::from(random.u8(..=3)),
+            fetched_locally: Vec::new(),
+        }
+    };
+    (0..PARTITIONS).map(rates).collect()
+}
+
+/// The busiest broker after the plan, as a multiple of the mean.
+fn peak(plan: &TrafficPlan, measure: Measure) -> f64 {
+    let rates = plan.brokers.iter().map(|broker| broker.after.of(measure));
+    rates.clone().fold(0.0, f64::max) * plan.brokers.len() as f64 / rates.sum::<f64>()
+}
+
+/// Returns the longest time.
+fn by_traffic() -> Duration {
+    println!(
+        "\n| brokers | racks | topics | reassignments by traffic | most written | most sent | seconds |\n|---|---|---|---|---|---|---|"
+    );
+    let rates = rates();
+    let mut slowest = Duration::ZERO;
+    for (before, after, racks) in GROWTHS {
+        for per_topic in [PARTITIONS, 10] {
+            let partitions = partitions(&brokers(before, racks), per_topic);
+            let began = Instant::now();
+            let plan = plan_by_traffic(&brokers(after, racks), &partitions, &rates, TOLERANCE);
+            let took = began.elapsed();
+            slowest = slowest.max(took);
+            println!(
+                "| {before} to {after} | {} | {} | {} | {:.2} | {:.2} | {:.2} |",
+                racks.concat(),
+                PARTITIONS / per_topic,
+                plan.moves.len(),
+                peak(&plan, Measure::Written),
+                peak(&plan, Measure::Sent),
+                took.as_secs_f64()
+            );
+        }
+    }
+    slowest
+}
+
+/// Returns the longest time.
+fn by_counts() -> Duration {
     println!(
         "| brokers | racks | topics | goal | reassignments | seconds |\n|---|---|---|---|---|---|"
     );
@@ -90,7 +142,11 @@ fn main() -> ExitCode {
             }
         }
     }
-    if slowest < TIME_MAX {
+    slowest
+}
+
+fn main() -> ExitCode {
+    if by_counts().max(by_traffic()) < TIME_MAX {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

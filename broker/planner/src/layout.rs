@@ -113,7 +113,7 @@ impl Layout {
         layout
     }
 
-    fn indexes_of(&self, ids: &[i32]) -> Vec<usize> {
+    pub(crate) fn indexes_of(&self, ids: &[i32]) -> Vec<usize> {
         let index_of = |id: &i32| self.brokers.binary_search_by_key(id, |broker| broker.id);
         ids.iter().filter_map(|id| index_of(id).ok()).collect()
     }

@@ -11,7 +11,11 @@
 //! Every step lowers a whole number, such as the sum of the squared counts, so planning ends and a second plan is empty.
 //! The exception is disk space that the first plan frees: a source keeps its data until the move is complete, so only
 //! the next plan uses that space. The time is about proportional to the replicas times the brokers.
+//!
+//! [`plan_by_traffic`] balances measured rates instead of counts. Such a plan is made once, and [`check_moves`] keeps the rules
+//! while it is executed.
 
+mod chosen;
 mod layout;
 mod leader_chains;
 mod repair;
@@ -19,12 +23,17 @@ mod required;
 mod spread;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod unmet;
 
 use std::collections::BTreeSet;
 
+pub use crate::chosen::check_moves;
 use crate::layout::{Layout, Role, Scope};
 use crate::spread::Copies;
+pub use crate::traffic::{
+    BrokerLoad, Hindrance, IDLE_RATE, Load, Measure, Rates, TrafficPlan, Uneven, plan_by_traffic,
+};
 pub use crate::unmet::{Cause, Unmet};
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 
-use admin::broker_status::{StatusRequest, StatusResponse};
+use admin::broker_status::{Report, StatusRequest, StatusResponse};
 use host::directory::{Volume, volume};
 use host::log_dir::LogDir;
 use metadata::image::ClusterImage;
@@ -28,10 +28,15 @@ use crate::shard::owners::query_owners;
 
 pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let shard = &call.connection.shard;
-    if call.request::<StatusRequest>()?.wants_status {
-        let status = Box::pin(load::status(shard)).await;
+    if let Some(report) = call.request::<StatusRequest>()?.report {
+        let json = match report {
+            Report::Status => serde_json::to_vec(&Box::pin(load::status(shard)).await),
+            Report::ByteCounts => {
+                serde_json::to_vec(&Box::pin(load::byte_counts::read(shard)).await)
+            }
+        };
         return Ok(call.respond(&StatusResponse {
-            status_json: serde_json::to_vec(&status).ok().map(Into::into),
+            status_json: json.ok().map(Into::into),
             ..Default::default()
         }));
     }

@@ -7,6 +7,7 @@ use admin::broker_status::{Ranking, Traffic};
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 
+use super::byte_counts::ByteTotals;
 use super::in_flight::InFlight;
 use super::stalls::LoopStalls;
 use super::window::{ClientName, LimitedConnection, Window};
@@ -22,6 +23,10 @@ impl TrafficSum {
         let mut sum = self.0.get();
         sum += traffic;
         self.0.set(sum);
+    }
+
+    pub(super) fn get(&self) -> Traffic {
+        self.0.get()
     }
 
     pub(super) fn take(&self) -> Traffic {
@@ -78,6 +83,7 @@ pub(crate) struct LoadCounters {
     pub(super) fetched: RefCell<HashMap<PartitionId, usize>>,
     pub(super) clients: RefCell<ClientCounts>,
     pub(super) window: RefCell<Window>,
+    pub(super) totals: ByteTotals,
     pub(crate) stalls: LoopStalls,
 }
 

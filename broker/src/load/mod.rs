@@ -1,6 +1,7 @@
 //! The status that a broker reports about itself. The request paths count in `counters`, `sampler` reduces them to the
 //! `window` of each shard, and a status request adds the windows up. Shell.
 
+pub(crate) mod byte_counts;
 pub(crate) mod counters;
 mod health_facts;
 mod in_flight;

@@ -11,6 +11,7 @@ use runtime::thread_times::ThreadTimes;
 use runtime::{clock, tasks};
 use storage::store::Purpose;
 
+use super::byte_counts;
 use super::window::{DiskCounts, LISTED, Lag, LimitedConnection, Sample};
 use crate::metrics::meters::truncate_name;
 use crate::net::connection::Connection;
@@ -78,6 +79,7 @@ impl Totals {
 pub(crate) async fn run(shard: Rc<Shard>) {
     super::stalls::monitor(&shard);
     let mut before = Totals::read(&shard);
+    shard.load.totals.since.set(before.at);
     loop {
         tasks::sleep(INTERVAL).await;
         let now = Totals::read(&shard);
@@ -93,6 +95,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
 
 async fn take_partitions(shard: &Shard, sample: &mut Sample, pieces: &mut Pieces<'_>) {
     let (mut appended, mut fetched) = (Ranking::default(), Ranking::default());
+    let totals = &shard.load.totals;
+    totals.is_sampling.set(true);
     for id in shard.load.active.take() {
         pieces.spend(1).await;
         let Some(partition) = shard.partitions.get(id) else {
@@ -103,6 +107,7 @@ async fn take_partitions(shard: &Shard, sample: &mut Sample, pieces: &mut Pieces
         if traffic != Traffic::default() {
             sample.appended += traffic;
             appended.add(id, traffic);
+            totals.add(id, traffic);
         }
         partition.with_followers(|followers, at| {
             for (follower, time) in followers.lags(at) {
@@ -119,8 +124,12 @@ async fn take_partitions(shard: &Shard, sample: &mut Sample, pieces: &mut Pieces
     }
     for (id, bytes) in shard.load.fetched.take() {
         pieces.spend(1).await;
-        fetched.add(id, Traffic::of_fetched(bytes));
+        let traffic = Traffic::of_fetched(bytes);
+        fetched.add(id, traffic);
+        totals.add(id, traffic);
     }
+    totals.is_sampling.set(false);
+    byte_counts::prune(shard);
     sample.partitions = [appended.busiest(LISTED), fetched.busiest(LISTED)].concat();
 }
 

@@ -1,6 +1,8 @@
 //! What a Millrace broker reports about itself: its version, its load and what limits it. `report` and `load` have the
-//! content, `diagnosis` finds the limits, and `messages` is its place in Kafka's protocol. Shell.
+//! content, `diagnosis` finds the limits, and `messages` is its place in Kafka's protocol. `byte_counts` is a second report.
+//! Shell.
 
+mod byte_counts;
 mod diagnosis;
 mod health_facts;
 mod load;
@@ -12,10 +14,13 @@ mod tests;
 mod traffic;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use client::ConnectionError;
+use serde::de::DeserializeOwned;
 
+pub use self::byte_counts::{ByteCounts, PartitionBytes};
 pub use self::diagnosis::{WRITES_PER_SHARD, diagnose};
 pub use self::health_facts::{
     HealthFacts, OverriddenSetting, SlowDirectory, UnavailablePartitions,
@@ -24,7 +29,7 @@ pub use self::load::{
     ClientLoad, CpuQuota, DiskLoad, LimitedProducer, Load, PartitionLoad, ShardLoad, ShardStall,
     SlowFollower,
 };
-pub use self::messages::{StatusRequest, StatusResponse};
+pub use self::messages::{Report, StatusRequest, StatusResponse};
 pub use self::report::{BrokerStatus, Limit, LimitKind};
 pub use self::traffic::{Ranking, Traffic};
 use crate::cluster::Cluster;
@@ -32,7 +37,12 @@ use crate::cluster::error::{check, is_denial};
 use crate::cluster::probe::PROBE_TIMEOUT;
 use crate::text::with_causes;
 
-pub const REQUEST: StatusRequest = StatusRequest { wants_status: true };
+/// The report grows with the number of partitions.
+const BYTE_COUNTS_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub const REQUEST: StatusRequest = StatusRequest {
+    report: Some(Report::Status),
+};
 
 /// Returns `None` for Apache Kafka, and for a release of Millrace that reports no status.
 pub fn describe(cluster: &mut Cluster, broker: i32) -> Result<Option<BrokerStatus>> {
@@ -41,8 +51,22 @@ pub fn describe(cluster: &mut Cluster, broker: i32) -> Result<Option<BrokerStatu
     parse(response.with_context(|| format!("broker {broker} does not respond"))?)
 }
 
+/// Returns `None` for Apache Kafka, and for a release of Millrace that reports no byte counts.
+pub fn byte_counts(cluster: &mut Cluster, broker: i32) -> Result<Option<ByteCounts>> {
+    let request = StatusRequest {
+        report: Some(Report::ByteCounts),
+    };
+    let response = cluster.call_within(broker, &request, BYTE_COUNTS_TIMEOUT);
+    let response = response.transpose();
+    parse_report(response.with_context(|| format!("broker {broker} does not respond"))?)
+}
+
 /// The status in the outcome of [`REQUEST`], as [`describe`] returns it.
 pub fn parse(response: Result<StatusResponse>) -> Result<Option<BrokerStatus>> {
+    parse_report(response)
+}
+
+fn parse_report<T: DeserializeOwned>(response: Result<StatusResponse>) -> Result<Option<T>> {
     let response = match response {
         Err(error) if matches!(error.downcast_ref(), Some(ConnectionError::NoVersion(_))) => {
             return Ok(None);

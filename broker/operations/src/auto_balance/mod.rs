@@ -147,6 +147,7 @@ impl Balancer<'_> {
             topics: Topics::Except(excluded),
             disk_limit: Some(settings.disk_limit),
             receivers: Some(new.clone()),
+            targets: None,
         };
         let pace = MoveLimits {
             rate: Some(settings.throttle),

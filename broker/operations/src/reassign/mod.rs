@@ -1,7 +1,7 @@
 //! Executes the reassignments of a task, for every command that moves partitions and for automatic balancing. Shell.
 //!
 //! Every poll describes the cluster and plans anew, so topics that are created meanwhile are included, and a command can
-//! be killed and repeated. It uses only Kafka's admin requests.
+//! be killed and repeated. A task with targets only has its remaining moves checked. It uses only Kafka's admin requests.
 
 pub mod explain;
 pub mod min_isr;
@@ -13,7 +13,7 @@ pub mod task;
 mod throttle;
 pub mod throttle_values;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::cluster::error::{BrokerError, is_denial, is_refusal};
@@ -113,11 +113,11 @@ impl Executor {
     pub fn new(task: Task, pace: MoveLimits) -> Self {
         Self {
             guards_factor: !task.may_change_replication_factor(),
+            schedule: Schedule::new(task.targets.is_some()),
             task,
             throttle: Throttle::new(pace.rate),
             needs_throttle: true,
             stall_timeout: pace.stall_timeout,
-            schedule: Schedule::default(),
             tracker: Tracker::default(),
             steering: Steering::Continue,
             own: BTreeMap::new(),
@@ -252,6 +252,9 @@ impl Executor {
         let active = [plan.running.as_slice(), &starting].concat();
         self.apply_throttle(cluster, &state, &active, report)?;
         self.start(cluster, &starting)?;
+        if may_start && self.task.targets.is_some() && plan.partition_count() > 0 {
+            self.elect_early(cluster, &state, &plan)?;
+        }
 
         report(Event::Progress(
             self.tracker.update(now, &plan, &active, &sizes),
@@ -276,6 +279,23 @@ impl Executor {
         } else {
             (self.blocked_polls > BLOCKED_POLLS_MAX).then_some(Outcome::Blocked(plan.blocked))
         })
+    }
+
+    /// Elects the preferred leaders that are final, so that a busy broker is relieved while the copies run.
+    fn elect_early(
+        &mut self,
+        cluster: &mut Cluster,
+        state: &ClusterState,
+        plan: &Plan<'_>,
+    ) -> Result<()> {
+        let pending = BTreeSet::from_iter(plan.pending.iter().map(|it| it.partition.id()));
+        let mut due = due_elections(cluster, &self.task, state);
+        due.retain(|partition| !pending.contains(&partition.id()));
+        let elections = self.schedule.next_elections(&due);
+        if elections.is_empty() {
+            return Ok(());
+        }
+        elect_preferred_leaders(cluster, &elections)
     }
 
     /// Elects the preferred leaders, some in each call, and then reports what was not achieved. Returns whether it is done.

@@ -107,10 +107,12 @@ impl Plan<'_> {
 }
 
 pub fn plan<'a>(state: &'a ClusterState, sizes: &Sizes, task: &Task) -> Plan<'a> {
-    let in_progress = running_moves(state);
-    let brokers = brokers(state, sizes, task, &in_progress);
-    let planned = planner::plan(&brokers, &partitions(state, sizes, task), &task.goal);
-    let (running, unrelated) = in_progress
+    let (brokers, partitions) = planner_input(state, sizes, task);
+    let planned = match &task.targets {
+        Some(targets) => planner::check_moves(&brokers, &partitions, &targets.remaining(state)),
+        None => planner::plan(&brokers, &partitions, &task.goal),
+    };
+    let (running, unrelated) = running_moves(state)
         .into_iter()
         .partition(|running| task.waits_for(running.partition));
     let pending = planned.moves.into_iter().map(|planned| Move {
@@ -131,6 +133,15 @@ pub fn plan<'a>(state: &'a ClusterState, sizes: &Sizes, task: &Task) -> Plan<'a>
         blocked: blocked.collect(),
         unmet: planned.unmet,
     }
+}
+
+pub(crate) fn planner_input(
+    state: &ClusterState,
+    sizes: &Sizes,
+    task: &Task,
+) -> (Vec<planner::Broker>, Vec<planner::Partition>) {
+    let brokers = brokers(state, sizes, task, &running_moves(state));
+    (brokers, partitions(state, sizes, task))
 }
 
 /// All reassignments in progress.

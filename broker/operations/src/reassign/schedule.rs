@@ -30,6 +30,8 @@ const STALE_POLLS_MAX: u32 = 60;
 /// What earlier polls showed.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
+    /// Whether the plan stays the same from poll to poll, so that its reorderings can start first.
+    is_plan_final: bool,
     /// The replicas of each partition that was pending in the previous poll.
     pending: BTreeMap<TopicPartition, Vec<i32>>,
     /// The replication factor of each partition that was seen in a reassignment.
@@ -39,8 +41,15 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// Call this once for each poll. Reorderings wait until all else is complete, because every plan until then may choose
-    /// other leaders.
+    pub(super) fn new(is_plan_final: bool) -> Self {
+        Self {
+            is_plan_final,
+            ..Self::default()
+        }
+    }
+
+    /// Call this once for each poll. Unless the plan is final, reorderings wait until all else is complete, because every
+    /// plan until then may choose other leaders.
     pub(super) fn next<'a>(
         &mut self,
         state: &ClusterState,
@@ -52,10 +61,16 @@ impl Schedule {
             self.pending.get(&planned.partition.id()) == Some(&planned.partition.replicas)
         };
         let settled = plan.pending.iter().filter(is_settled);
+        let is_time_to_reorder = if self.is_plan_final {
+            plan.pending.iter().any(Move::is_reordering)
+        } else {
+            plan.running.is_empty() && plan.pending.iter().all(Move::is_reordering)
+        };
         let starting = if self.is_stale() {
             Vec::new()
-        } else if plan.running.is_empty() && plan.pending.iter().all(Move::is_reordering) {
-            settled.take(LEADER_CHANGES_MAX).cloned().collect()
+        } else if is_time_to_reorder {
+            let reorderings = settled.filter(|planned| planned.is_reordering());
+            reorderings.take(LEADER_CHANGES_MAX).cloned().collect()
         } else {
             let moving = settled.filter(|planned| !planned.is_reordering());
             within_limits(&plan.running, moving.collect(), sizes)
@@ -208,6 +223,28 @@ mod tests {
         let cancelled = ClusterState::example(&[None; 3], &[&[1]]);
         assert_eq!(started(&mut schedule, &cancelled), 0);
         assert_eq!(started(&mut schedule, &cancelled), 1);
+    }
+
+    #[test]
+    fn only_a_final_plan_changes_leaders_before_it_copies() {
+        let state = ClusterState::example(&[None; 3], &[&[1, 2][..]; 2]);
+        let targets = [vec![1, 3], vec![2, 1]];
+        let moves = state.partitions.iter().zip(targets);
+        let plan = Plan {
+            pending: moves
+                .map(|(partition, replicas)| Move {
+                    partition,
+                    replicas,
+                })
+                .collect(),
+            ..Plan::default()
+        };
+        for (is_plan_final, first) in [(false, 0), (true, 1)] {
+            let mut schedule = Schedule::new(is_plan_final);
+            schedule.next(&state, &Sizes::default(), &plan);
+            let starting = schedule.next(&state, &Sizes::default(), &plan);
+            assert_eq!(starting, [plan.pending[first].clone()]);
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use planner::Goal;
 
 use crate::sizes::Sizes;
 use crate::state::{ClusterState, Partition};
+use crate::traffic::Targets;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
@@ -16,6 +17,8 @@ pub struct Task {
     pub disk_limit: Option<u8>,
     /// If set, only these brokers get new replicas.
     pub receivers: Option<BTreeSet<i32>>,
+    /// If set, [`Goal::Balance`] makes these moves instead of evening out the counts.
+    pub targets: Option<Targets>,
 }
 
 /// The topics whose partitions may move.
@@ -59,6 +62,7 @@ impl Task {
             topics: Topics::Except(Vec::new()),
             disk_limit: None,
             receivers: None,
+            targets: None,
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod clusters;
 mod optimum;
+mod traffic;
 
 use crate::{Cause, Disk, Goal, Obstacle, Status, Unmet};
 use fastrand::Rng;

@@ -18,6 +18,15 @@ pub(crate) struct BalanceArguments {
     /// Leave these topics as they are; NAME* matches a prefix
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) exclude_topics: Vec<String>,
+    /// Even out the bytes per second that the brokers write and send, instead of the numbers of partitions
+    #[arg(long)]
+    pub(crate) by_traffic: bool,
+    /// Measure the traffic for this long
+    #[arg(long, value_name = "SECONDS", requires = "by_traffic", default_value_t = 30, value_parser = value_parser!(u64).range(1..=3600))]
+    pub(crate) measure: u64,
+    /// Move nothing unless a broker's traffic is this far above the mean
+    #[arg(long, value_name = "PERCENT", requires = "by_traffic", default_value_t = 10, value_parser = percent())]
+    pub(crate) tolerance: u8,
     /// Cancel the throttled reassignments that Millrace's commands have started, and remove their throttles
     #[arg(long, conflicts_with = "execute")]
     pub(crate) cancel: bool,

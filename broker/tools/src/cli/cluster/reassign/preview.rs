@@ -6,6 +6,7 @@ use admin::text::{join, size};
 use operations::reassign::plan::{Move, Plan, Traffic, traffic};
 use operations::sizes::Sizes;
 use operations::state::ClusterState;
+use planner::BrokerLoad;
 
 use super::printer::{Printer, estimate};
 use crate::cli::row::{Cell, Row};
@@ -37,6 +38,32 @@ fn count(brokers: &mut BTreeMap<i32, Counts>, replicas: &[i32], change: i64) {
 fn all_moves<'p, 'a>(plan: &'p Plan<'a>) -> impl Iterator<Item = &'p Move<'a>> {
     let in_progress = plan.running.iter().chain(&plan.unrelated);
     in_progress.chain(&plan.pending)
+}
+
+/// The bytes per second of each broker, before and after a plan by traffic.
+pub(in crate::cli) fn load_rows(brokers: &[BrokerLoad], json: bool) -> Vec<Row> {
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "whole bytes per second are exact enough"
+    )]
+    let rate = |rate: f64| {
+        let bytes = rate.round() as u64;
+        if json {
+            Cell::from(bytes)
+        } else {
+            Cell::from(format!("{}/s", size(bytes)))
+        }
+    };
+    let row = |broker: &BrokerLoad| {
+        Row::new("traffic")
+            .with("id", broker.id)
+            .with("written", rate(broker.before.written))
+            .with("written_after", rate(broker.after.written))
+            .with("sent", rate(broker.before.sent))
+            .with("sent_after", rate(broker.after.sent))
+    };
+    brokers.iter().map(row).collect()
 }
 
 impl<'a> Preview<'a> {
