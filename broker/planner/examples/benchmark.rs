@@ -89,7 +89,7 @@ fn peak(plan: &TrafficPlan, measure: Measure) -> f64 {
 /// Returns the longest time.
 fn by_traffic() -> Duration {
     println!(
-        "\n| brokers | racks | topics | reassignments by traffic | most written | most sent | seconds |\n|---|---|---|---|---|---|---|"
+        "| brokers | racks | topics | reassignments by traffic | most written | most sent | seconds |\n|---|---|---|---|---|---|---|"
     );
     let rates = rates();
     let mut slowest = Duration::ZERO;
@@ -117,7 +117,7 @@ fn by_traffic() -> Duration {
 /// Returns the longest time.
 fn by_counts() -> Duration {
     println!(
-        "| brokers | racks | topics | goal | reassignments | seconds |\n|---|---|---|---|---|---|"
+        "\n| brokers | racks | topics | goal | reassignments | seconds |\n|---|---|---|---|---|---|"
     );
     let drain = Goal::Drain {
         broker: 0,
@@ -146,7 +146,7 @@ fn by_counts() -> Duration {
 }
 
 fn main() -> ExitCode {
-    if by_counts().max(by_traffic()) < TIME_MAX {
+    if by_traffic().max(by_counts()) < TIME_MAX {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

@@ -65,6 +65,7 @@ pub(super) struct Search<'a> {
     means: Means,
     /// As that of `loads`, but 0 for a measure that does not count here.
     scale: Load,
+    /// The least loaded first, as of the last step.
     targets: Vec<usize>,
 }
 
@@ -86,6 +87,7 @@ impl<'a> Search<'a> {
 
     pub(super) fn run(mut self) {
         let mark = self.loads.mark();
+        self.sort_targets();
         self.descend(None);
         let mut detours_left = DETOUR_BUDGET / self.loads.movable.len().max(1);
         while self.take_detour(&mut detours_left) {}
@@ -179,6 +181,16 @@ impl<'a> Search<'a> {
             replicas.swap(0, step.position);
         }
         self.loads.assign(partition, replicas);
+        if self.means != Means::Leaders {
+            self.sort_targets();
+        }
+    }
+
+    fn sort_targets(&mut self) {
+        let mut targets = std::mem::take(&mut self.targets);
+        let share = |broker: &usize| self.share(self.loads.brokers[*broker]);
+        targets.sort_by(|one, other| share(one).total_cmp(&share(other)));
+        self.targets = targets;
     }
 
     /// The best step that takes load off a broker above the aim.
@@ -252,19 +264,21 @@ impl<'a> Search<'a> {
         if relief <= GAIN_MIN || !layout.is_available(from) {
             return None;
         }
-        let mut best: Option<((f64, f64), usize)> = None;
+        let mut best: Option<(f64, usize)> = None;
         for &to in &self.targets {
             let harm = self.penalty_change(to, moved, 1.0);
-            let rank = (harm, self.share(self.loads.brokers[to]));
-            if best.is_none_or(|(best_rank, _)| rank < best_rank)
+            if best.is_none_or(|(least, _)| harm < least)
                 && !planned.replicas.contains(&to)
                 && layout.keeps_racks(partition, from, to)
                 && (choice == Choice::HelpfulOnAnyDisk || layout.has_room(to, partition))
             {
-                best = Some((rank, to));
+                best = Some((harm, to));
+                if harm == 0.0 {
+                    break;
+                }
             }
         }
-        let ((harm, _), to) = best?;
+        let (harm, to) = best?;
         let is_further_copy = planned.original.contains(&from) && !planned.original.contains(&to);
         let step = Step {
             position,
