@@ -13,8 +13,8 @@ import releases
 from harness import TIMEOUT, KafkaNode, Node, json_rows, kcat, millrace, wait_until
 from servers import JvmServer
 from tests.manual.application import Application
-from tests.manual.sections import blocks
-from tests.manual.test_procedures import follow, start_three_nodes
+from tests.manual.sections import blocks, follow
+from tests.manual.test_procedures import start_three_nodes
 
 PAGE = "disaster-recovery.md"
 TOPIC = "orders"
