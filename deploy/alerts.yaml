@@ -147,8 +147,18 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.consumergroup }} has a growing lag on {{ $labels.topic }}"}
+      - alert: GroupIsStuck
+        expr: kafka_consumergroup_lag_sum{job="millrace"} > 10000 unless changes(kafka_consumergroup_current_offset_sum{job="millrace"}[15m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.consumergroup }} lags on {{ $labels.topic }}, and commits no offsets"}
+      - alert: GroupLagUnknown
+        expr: millrace_consumergroup_unknown_lag_partitions{job="millrace"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "the lag of {{ $labels.consumergroup }} is incomplete"}
       - alert: GroupMissesRecords
-        expr: deriv(millrace_consumergroup_missed_records{job="millrace"}[30m]) > 0 and on (instance, consumergroup) kafka_consumergroup_members{job="millrace"} > 0
+        expr: deriv(millrace_consumergroup_missed_records{job="millrace"}[30m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "records are deleted before {{ $labels.consumergroup }} has consumed them"}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
-use protocol::list_offsets::EARLIEST;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{ListedGroup, share_group_describe_response};
 
 use crate::cluster::assignment::Assignment;
@@ -37,7 +37,7 @@ pub struct PartitionReport {
     /// The committed offset, or a share group's start offset.
     pub position: Option<i64>,
     pub end: Option<i64>,
-    /// `None` if the partition has no reachable leader.
+    /// `None` if the partition has no reachable leader, or the committed offset is beyond its end.
     pub lag: Option<Lag>,
 }
 
@@ -104,7 +104,8 @@ impl GroupReport {
         let online: Vec<_> = online.map(|(partition, _)| partition.clone()).collect();
         let starts = cluster.offsets_at(&online, EARLIEST)?;
         let partitions = progress.into_iter().map(|(partition, progress)| {
-            let log = starts.get(&partition).zip(progress.end);
+            let end = progress.end.filter(|end| progress.committed <= Some(*end));
+            let log = starts.get(&partition).zip(end);
             let report = PartitionReport {
                 position: progress.committed,
                 end: progress.end,
@@ -125,19 +126,26 @@ impl GroupReport {
         name: &str,
         described: share_group_describe_response::DescribedGroup,
     ) -> Result<Self> {
-        let partitions = cluster
-            .share_offsets(name)?
-            .into_iter()
-            .map(|(partition, offsets)| {
-                let known =
-                    |number: i64| (offsets.error_code == 0 && number >= 0).then_some(number);
-                let report = PartitionReport {
-                    position: known(offsets.start_offset),
-                    end: None,
-                    lag: known(offsets.lag).map(|records| Lag { records, missed: 0 }),
-                };
-                (partition, report)
-            });
+        let offsets = cluster.share_offsets(name)?;
+        let online = cluster.with_leader(offsets.keys().cloned().collect())?;
+        let starts = cluster.offsets_at(&online, EARLIEST)?;
+        let ends = cluster.offsets_at(&online, LATEST)?;
+        let partitions = offsets.into_iter().map(|(partition, offsets)| {
+            let known = |number: i64| (offsets.error_code == 0 && number >= 0).then_some(number);
+            let end = ends.get(&partition).copied();
+            let log = starts
+                .get(&partition)
+                .zip(end)
+                .map(|(start, end)| *start..end);
+            let report = PartitionReport {
+                position: known(offsets.start_offset),
+                end,
+                lag: known(offsets.lag)
+                    .zip(log)
+                    .map(|(lag, log)| Lag::of_share_group(lag, log)),
+            };
+            (partition, report)
+        });
         let members = described.members.into_iter().map(|member| {
             let topics = member.assignment.topic_partitions.into_iter();
             GroupMember {

@@ -14,39 +14,65 @@ use crate::lag::Lag;
 use crate::text::join;
 use crate::views::Table;
 
-/// The list has the lags of at most this many groups, because each takes several requests.
-const GROUPS_WITH_LAG_MAX: usize = 200;
-/// A call with a deadline spends at most this long on lags, and lists the remaining groups without them.
-const LAGS_TIME: Duration = Duration::from_secs(3);
+/// How long a view that refreshes itself reads lags. Each takes several requests.
+pub const LAGS_TIME_BRIEF: Duration = Duration::from_secs(3);
+pub const LAGS_TIME: Duration = Duration::from_secs(20);
+
+#[derive(Debug)]
+pub struct GroupList {
+    pub table: Table,
+    /// Says that the time has not sufficed for all lags.
+    pub warning: Option<String>,
+}
+
+impl From<GroupList> for Value {
+    fn from(list: GroupList) -> Self {
+        let mut value = Self::from(list.table);
+        value["warning"] = list.warning.into();
+        value
+    }
+}
 
 fn records(lag: Option<Lag>) -> Option<i64> {
     lag.map(|lag| lag.records)
 }
 
-pub fn list(cluster: &mut Cluster) -> Result<Table> {
-    list_matching(cluster, |_| true)
-}
-
-pub fn list_matching(cluster: &mut Cluster, is_wanted: impl Fn(&str) -> bool) -> Result<Table> {
+/// Reads the lags of the active groups first, and of as many as it can in `lags_time`.
+pub fn list(
+    cluster: &mut Cluster,
+    is_wanted: impl Fn(&str) -> bool,
+    lags_time: Duration,
+) -> Result<GroupList> {
     let mut groups = cluster.groups()?;
     groups.retain(|group| is_wanted(&group.group_id));
     let mut active_first = Vec::from_iter(&groups);
     active_first.sort_by_key(|group| group.group_state == "Empty");
-    let deadline = cluster.deadline;
-    cluster.deadline = deadline.map(|end| end.min(clock::monotonic() + LAGS_TIME));
+    let deadline = clock::monotonic() + lags_time;
     let mut lags = BTreeMap::new();
-    for group in active_first.into_iter().take(GROUPS_WITH_LAG_MAX) {
-        // A principal that may list a group is not necessarily authorized to describe it.
-        if let Ok(report) = GroupReport::of_listed(cluster, group) {
-            lags.insert(&group.group_id, records(report.total_lag()));
+    let mut unread = groups.len();
+    cluster.within(lags_time, |cluster| {
+        for group in active_first {
+            // A principal that may list a group is not necessarily authorized to describe it.
+            let report = GroupReport::of_listed(cluster, group).ok();
+            if clock::monotonic() >= deadline {
+                break;
+            }
+            unread -= 1;
+            lags.insert(
+                &group.group_id,
+                records(report.and_then(|report| report.total_lag())),
+            );
         }
-    }
-    cluster.deadline = deadline;
+    });
     let rows = groups.iter().map(|group| {
         let lag = lags.get(&group.group_id);
         json!([group.group_id, group.group_type, group.group_state, lag])
     });
-    Ok(Table::new(&["group", "type", "state", "lag"], rows))
+    Ok(GroupList {
+        table: Table::new(&["group", "type", "state", "lag"], rows),
+        warning: (unread > 0)
+            .then(|| format!("the lag of {unread} of the groups was not read in time")),
+    })
 }
 
 pub fn partitions(report: &GroupReport, memory: MemoryLimit) -> Result<Table> {

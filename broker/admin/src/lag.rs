@@ -21,6 +21,15 @@ impl Lag {
         }
     }
 
+    /// A share group reports the offsets that it has not completed, even those that have been deleted.
+    pub fn of_share_group(reported: i64, log: Range<i64>) -> Self {
+        let records = reported.min(log.end.saturating_sub(log.start)).max(0);
+        Self {
+            records,
+            missed: reported - records,
+        }
+    }
+
     /// Returns `None` if a part is unknown, because the sum of the others would mislead, and if there is no part.
     pub fn total(parts: impl IntoIterator<Item = Option<Self>>) -> Option<Self> {
         let add = |sum: Option<Self>, part: Option<Self>| {
@@ -47,6 +56,7 @@ mod tests {
         assert_eq!(Lag::new(None, 90..100), lag(10, 0));
         assert_eq!(Lag::new(Some(20), 90..100), lag(10, 70));
         assert_eq!(Lag::new(Some(i64::MAX), 90..100), lag(0, 0));
+        assert_eq!(Lag::of_share_group(100, 90..100), lag(10, 90));
     }
 
     #[test]

@@ -85,7 +85,15 @@ pub fn table(cluster: &mut Cluster, names: &[String], has_units: bool) -> Result
     let offsets = LogOffsets::read(cluster, names)?;
     let records = offsets.record_counts();
     let borrowed: Vec<_> = names.iter().map(String::as_str).collect();
-    let configs = unless_denied(cluster.topic_configs(&borrowed, Some(&CONFIGS)))?;
+    let mut configs = unless_denied(cluster.topic_configs(&borrowed, Some(&CONFIGS)))?;
+    if configs.is_empty() && names.len() > 1 {
+        // One denied topic has failed the request for all.
+        for name in borrowed {
+            configs.extend(unless_denied(
+                cluster.topic_configs(&[name], Some(&CONFIGS)),
+            )?);
+        }
+    }
     let sizes = unless_denied(sizes::of_partitions(
         cluster,
         topics.clone(),

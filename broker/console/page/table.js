@@ -1,7 +1,7 @@
 // Tables. Those that can be filtered and sorted keep that state in the address.
 import { callApi } from "./api.js";
 import { bytes, capitalized, count } from "./format.js";
-import { badge, box, card, element, faint, link, loading, note, unreachableBrokers } from "./parts.js";
+import { badge, box, card, element, faint, link, loading, note, unreachableBrokers, warning } from "./parts.js";
 import { address, rememberFilters } from "./route.js";
 
 /** @typedef {{columns: string[], rows: any[][]}} Table A cell is a JSON value, or a node that is shown as it is. */
@@ -145,7 +145,7 @@ export function filteredTable(table, filters, whenEmpty) {
 export function tableCard(call, filters, whenEmpty = "None.") {
   const load = async () => {
     const table = await callApi(call);
-    return [...unreachableBrokers(table), filteredTable(table, filters, whenEmpty)];
+    return [...unreachableBrokers(table), table.warning ? warning(capitalized(table.warning)) : "", filteredTable(table, filters, whenEmpty)];
   };
   return card("", loading(load));
 }

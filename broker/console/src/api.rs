@@ -264,7 +264,9 @@ fn execute(
         Call::Change(change) => change.apply(cluster).map(|()| Value::Null)?,
         Call::Brokers => views::brokers(cluster)?.into(),
         Call::Topics => views::topics(cluster)?.into(),
-        Call::Groups => from_reachable_brokers(cluster, group_views::list)?,
+        Call::Groups => from_reachable_brokers(cluster, |cluster| {
+            group_views::list(cluster, |_| true, group_views::LAGS_TIME_BRIEF)
+        })?,
         Call::Acls => acls(cluster)?,
         Call::Quotas => views::quotas(cluster)?.into(),
         Call::LogDirs => views::log_dirs(cluster)?.into(),

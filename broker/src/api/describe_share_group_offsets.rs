@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use admin::lag::Lag;
 use coordinator::group::common::lists::by_key;
 use coordinator::group::share::ShareGroup;
 use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
 use metadata::acls::Operation::Describe;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::list_offsets::LATEST;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as RequestedTopic,
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
@@ -178,10 +179,13 @@ pub(crate) async fn lags(shard: &Rc<Shard>, group_id: &str) -> Vec<(PartitionId,
     let ids = group_coordinator::read(shard, group_id, ShareGroup::initialized)
         .await
         .unwrap_or_default();
-    positions(shard, group_id, ids)
-        .await
-        .into_iter()
-        .map(|(id, partition)| (id, partition.lag))
-        .filter(|(_, lag)| *lag >= 0)
-        .collect()
+    let starts = leader_offsets(shard, ids.iter().copied(), EARLIEST).await;
+    let ends = leader_offsets(shard, ids.iter().copied(), LATEST).await;
+    let positions = positions(shard, group_id, ids).await.into_iter();
+    let known = positions.filter(|(_, partition)| partition.lag >= 0);
+    let lags = known.filter_map(|(id, partition)| {
+        let log = *starts.get(&id)?..*ends.get(&id)?;
+        Some((id, Lag::of_share_group(partition.lag, log).records))
+    });
+    lags.collect()
 }

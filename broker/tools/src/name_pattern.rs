@@ -4,8 +4,9 @@ use anyhow::{Context as _, Result};
 use fancy_regex::Regex;
 use host::escape::escaped;
 
+/// The alternatives are compiled separately, because joining them would renumber their back references.
 #[derive(Debug)]
-pub(crate) struct NamePattern(Regex);
+pub(crate) struct NamePattern(Vec<Regex>);
 
 impl NamePattern {
     /// Compiles a pattern that matches the whole names that any of the texts matches.
@@ -14,12 +15,9 @@ impl NamePattern {
         for text in texts.iter().map(AsRef::as_ref) {
             // `a)|(b` would be valid once it is enclosed
             Regex::new(text).with_context(|| format!("{text:?} is not a regular expression"))?;
-            alternatives.push(format!("(?:{text})"));
+            alternatives.push(Regex::new(&format!("^(?s:{text})$"))?);
         }
-        Ok(Self(Regex::new(&format!(
-            "^(?:{})$",
-            alternatives.join("|")
-        ))?))
+        Ok(Self(alternatives))
     }
 
     /// As in Kafka's scripts, a comma means "or", and spaces and enclosing quotes are ignored.
@@ -30,9 +28,11 @@ impl NamePattern {
 
     /// A name for which matching exceeds the limit on backtracking is reported, and does not match.
     pub(crate) fn is_match(&self, name: &str) -> bool {
-        self.0.is_match(name).unwrap_or_else(|error| {
-            errln!("Skipping {}: {error}", escaped(name));
-            false
+        self.0.iter().any(|alternative| {
+            alternative.is_match(name).unwrap_or_else(|error| {
+                errln!("Skipping {}: {error}", escaped(name));
+                false
+            })
         })
     }
 }
@@ -40,6 +40,15 @@ impl NamePattern {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_alternative_has_its_own_back_references() {
+        let pattern = NamePattern::any_of(&[r"(a)\1", r"(b)(?!\1).*"]).unwrap();
+        assert_eq!(
+            ["aa", "b\n", "bb"].map(|name| pattern.is_match(name)),
+            [true, true, false]
+        );
+    }
 
     #[test]
     fn a_pattern_matches_whole_names() {

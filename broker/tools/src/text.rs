@@ -62,6 +62,14 @@ pub(crate) fn positive_seconds<T: TryFrom<u64>>(text: &str) -> Result<T> {
     seconds(text)
 }
 
+pub(crate) fn seconds_up_to_an_hour<T: TryFrom<u64>>(text: &str) -> Result<T> {
+    ensure!(
+        positive_seconds::<u64>(text)? <= 3600,
+        "expected at most an hour"
+    );
+    seconds(text)
+}
+
 /// ISO 8601, with whole numbers only: `P1DT2H30M`.
 pub(crate) fn duration_ms(text: &str) -> Result<i64> {
     const EXPECTED: &str = "expected a duration such as P1DT2H30M";

@@ -14,6 +14,7 @@ import pytest
 from harness import TIMEOUT, Node, messages, wait_until
 from harness.stuck_consumers import stuck_consumer
 from tests.commands.command_line import CommandLine, json_lines, read
+from tests.commands.kafka_scripts import Scripts
 
 CLEAR_SCREEN, END_OF_SCREEN = "\x1b[H\x1b[2J\x1b[?7l", "\x1b[?7h"
 
@@ -81,6 +82,11 @@ def test_deleted_and_offline_records_are_not_counted_silently(cluster):
     assert shell.column("topic describe orders --summary", "records") == [300]
     shell.fails("topic delete-records orders --before 101 --execute", "beyond the end")
     shell.fails("topic delete-records orders --before +5 --execute", "no meaning")
+    shell.fails("topic delete-records orders --before 2999-01-01 --execute", "in the future")
+    shell.create("compacted", "-c cleanup.policy=compact")
+    shell.fails("topic delete-records compacted --before end", "cleanup.policy")
+    commit(cluster, "ahead", "orders", {0: 5000})
+    assert summary(shell, "ahead", "lag", "unknown") == (None, 1)
     shell.run("topic delete-records orders --before -10 --execute")
 
     def records_in_top():
@@ -95,10 +101,20 @@ def test_deleted_and_offline_records_are_not_counted_silently(cluster):
     next(node for node in cluster.nodes[1:] if node is not cluster.admin.coordinator("billing")).stop()
     wait_until(lambda: shell.column("topic list orders", "offline") == [1], "a partition is offline")
     assert summary(shell, "billing", "lag", "unknown") == (None, 1)
-    assert shell.column("group list", "lag") == [None]
+    assert shell.column("group list billing", "lag") == [None]
     (topic,) = shell.rows("topic describe orders --summary")
     assert (topic["offline"], topic["records"], topic["size"], records_in_top()) == (1, None, None, None)
     assert metric(cluster, "millrace_consumergroup_unknown_lag_partitions", "billing") == 1
+
+
+def test_the_lag_of_a_share_group_leaves_out_deleted_records(cluster):
+    shell = start(cluster)
+    fill(shell, "orders", [100])
+    reset = "share-groups --group workers --topic orders --reset-offsets --to-earliest --execute"
+    Scripts(cluster.directory, cluster.node(1)).run(reset)
+    shell.run("topic delete-records orders --before 90 --execute")
+    assert summary(shell, "workers", "type", "lag", "missed") == ("share", 10, 90)
+    assert cluster.node(1).metric("kafka_sharegroup_lag_sum", sharegroup="workers") == 10
 
 
 def test_topics_are_created_and_deleted_by_the_list_and_by_pattern(cluster):

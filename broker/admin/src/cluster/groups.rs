@@ -375,7 +375,7 @@ impl Cluster {
         if let Some(Group { state, .. }) = self.group(group)? {
             ensure!(
                 state == "Empty",
-                "group '{}' is {state}: only an inactive group's offsets can be reset",
+                "group '{}' is {state}: only an inactive group's offsets can be reset. Stop its consumers; a killed one remains a member until its session times out",
                 escaped(group)
             );
         }

@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::rc::Rc;
+use std::slice;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +38,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use client::{Connection, ConnectionError, Security};
 use config::client_properties::Properties;
+use host::escape::escaped;
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
@@ -217,7 +219,15 @@ impl Cluster {
             }
             None => {
                 let address = self.address_of(node)?;
-                let connection = self.connect(node, &[address])?;
+                let (host, port) = &address;
+                let connection = self.connect(node, slice::from_ref(&address));
+                let connection = if self.route.servers.contains(&address) {
+                    connection?
+                } else {
+                    connection.with_context(|| {
+                        format!("the advertised address {}:{port}", escaped(host))
+                    })?
+                };
                 self.set_buffer_sizes(&connection)?;
                 connection
             }

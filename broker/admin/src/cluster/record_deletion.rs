@@ -7,10 +7,12 @@ use std::ops::Range;
 use anyhow::{Context as _, Error, Result, bail, ensure};
 use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use runtime::clock;
 
 use crate::cluster::error::check;
 use crate::cluster::offsets::{Offsets, Position};
 use crate::cluster::{Cluster, TIMEOUT_MS, TopicPartition, by_topic};
+use crate::text;
 
 /// The offsets to delete in each partition.
 pub type DeletionPlan = BTreeMap<TopicPartition, Range<i64>>;
@@ -26,6 +28,14 @@ impl Cluster {
         if let Position::Shift(0..) = before {
             bail!("+N and -0 have no meaning here; -N keeps the last N offsets, and `end` none");
         }
+        if let Position::Time(time) = before {
+            ensure!(
+                time <= clock::now_ms(),
+                "{} is in the future; `end` deletes all records",
+                text::time(time)
+            );
+        }
+        self.check_policy_allows_deletion(topic)?;
         let partitions = if indexes.is_empty() {
             self.partitions_of(topic)?
         } else {
@@ -52,6 +62,22 @@ impl Cluster {
             (partition, start..new_start)
         });
         Ok(ranges.collect())
+    }
+
+    /// The broker refuses it too, but only when the plan is applied. A user may lack the ACL for this check.
+    fn check_policy_allows_deletion(&mut self, topic: &str) -> Result<()> {
+        let configs = self.topic_configs(&[topic], Some(&["cleanup.policy"]));
+        let mut configs = configs
+            .into_iter()
+            .flat_map(BTreeMap::into_values)
+            .flatten();
+        if let Some(policy) = configs.next().and_then(|config| config.value) {
+            ensure!(
+                policy.is_empty() || policy.contains("delete"),
+                "the topic's cleanup.policy does not include delete"
+            );
+        }
+        Ok(())
     }
 
     /// Removes the partitions that fail from the plan, and returns their errors.

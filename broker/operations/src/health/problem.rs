@@ -51,6 +51,7 @@ pub enum ProblemKind {
     UnknownStatus,
     IdleThrottle,
     OverriddenSetting,
+    TwoVoters,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -103,6 +104,7 @@ impl ProblemKind {
             Self::UnknownStatus => "unknown_status",
             Self::IdleThrottle => "idle_throttle",
             Self::OverriddenSetting => "overridden_setting",
+            Self::TwoVoters => "two_voters",
         }
     }
 
@@ -134,7 +136,8 @@ impl ProblemKind {
             | Self::SlowBroker
             | Self::UnknownStatus
             | Self::IdleThrottle
-            | Self::OverriddenSetting => Severity::Notice,
+            | Self::OverriddenSetting
+            | Self::TwoVoters => Severity::Notice,
         };
         Problem {
             kind: self,
@@ -161,6 +164,7 @@ pub(super) fn problems(report: &Report, evidence: &Evidence) -> Vec<Problem> {
     problems.extend((evidence.details.iter()).flat_map(|(id, details)| details.problems(*id)));
     problems.extend(addresses::problems(evidence));
     problems.extend(internal_topics::problems(evidence));
+    problems.extend(two_voters_problem(controllers));
     problems.extend(idle_throttles(report));
     problems.extend(overridden_settings::problems(evidence));
     problems.sort_by_key(|problem| problem.kind);
@@ -187,12 +191,18 @@ pub(super) fn partitions_of(topics: &[(&str, usize)]) -> String {
 }
 
 fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
+    let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    let offline_remedy = if partitions.any(|partition| partition.leader.is_none()) {
+        ". Start the broker of an in-sync replica, or accept a loss with an unclean leader election"
+    } else {
+        ". Their leaders do not respond: check that they are running, and can be reached at their advertised addresses"
+    };
     let kinds = [
         (
             Condition::Offline,
             ProblemKind::OfflinePartitions,
             "offline",
-            ". Start the broker of an in-sync replica, or accept a loss with an unclean leader election",
+            offline_remedy,
         ),
         (
             Condition::UnderMinIsr,
@@ -221,6 +231,14 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
             (!affected.is_empty())
                 .then(|| kind.with(format!("{text}: {}{remedy}", partitions_of(&affected))))
         })
+}
+
+fn two_voters_problem(controllers: &[Controller]) -> Option<Problem> {
+    let voters = controllers
+        .iter()
+        .filter(|node| node.state != ControllerState::Observer);
+    let message = "the quorum has two voters, and survives the loss of neither: add a third with `millrace controller add`";
+    (voters.count() == 2).then(|| ProblemKind::TwoVoters.with(message.to_owned()))
 }
 
 fn unavailable_problem((leader, found): (i32, &UnavailablePartitions)) -> Problem {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use admin::cluster::denial::Access;
 use admin::cluster::voters::{NewVoter, parse_directory_id};
@@ -17,8 +18,8 @@ use operations::health::{
 use protocol::messages::add_raft_voter_request::Listener;
 use serde_json::json;
 
-use crate::client_commands::Action;
 use crate::client_commands::report::{Output, warn};
+use crate::client_commands::{Action, RETRY_TIMEOUT};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ControllerAction {
@@ -65,6 +66,11 @@ impl Action for ControllerAction {
             Self::List => vec![Access::cluster("Describe")],
             Self::Add(_) | Self::Remove { .. } => vec![Access::cluster("Alter")],
         }
+    }
+
+    /// The node of the file may still be starting.
+    fn connect_timeout(&self) -> Duration {
+        self.node_file().map_or(Duration::ZERO, |_| RETRY_TIMEOUT)
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {

@@ -4,13 +4,13 @@ use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
 use admin::cluster::offsets::Position;
 use admin::group_report::GroupReport;
-use admin::group_views::{self, View};
+use admin::group_views::{self, LAGS_TIME, View};
 use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use admin::views::{self, Table};
 use anyhow::{Result, bail, ensure};
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{Args, Subcommand};
 
-use crate::client_commands::report::Output;
+use crate::client_commands::report::{Output, warn};
 use crate::client_commands::{Action, selection};
 
 #[derive(Debug, Subcommand)]
@@ -41,7 +41,6 @@ pub(crate) enum GroupAction {
 }
 
 #[derive(Args, Debug)]
-#[command(group(ArgGroup::new("view")))]
 pub(crate) struct DescribeArguments {
     /// Several groups need --summary, --members or --by-topic
     #[arg(required = true)]
@@ -49,23 +48,30 @@ pub(crate) struct DescribeArguments {
     /// The groups are regular expressions, which match whole names
     #[arg(short, long, requires = "view")]
     regex: bool,
+    #[command(flatten)]
+    view: ViewOptions,
+}
+
+#[derive(Args, Debug)]
+#[group(id = "view", multiple = false)]
+struct ViewOptions {
     /// Show the state, the coordinator, the number of members and the total lag
-    #[arg(short, long, group = "view")]
+    #[arg(short, long)]
     summary: bool,
     /// Show each member with its partitions and their lag
-    #[arg(short, long, group = "view")]
+    #[arg(short, long)]
     members: bool,
     /// Show the lag in each topic
-    #[arg(short = 't', long, group = "view")]
+    #[arg(short = 't', long)]
     by_topic: bool,
 }
 
 impl DescribeArguments {
     fn view(&self) -> Option<View> {
         let views = [
-            (self.summary, View::Summary),
-            (self.members, View::Members),
-            (self.by_topic, View::Topics),
+            (self.view.summary, View::Summary),
+            (self.view.members, View::Members),
+            (self.view.by_topic, View::Topics),
         ];
         views
             .into_iter()
@@ -154,7 +160,12 @@ impl Action for GroupAction {
             Self::List { patterns } => {
                 let is_wanted = selection::filter(&patterns)?;
                 output.failures.extend(skip_unreachable_brokers(cluster)?);
-                output.table(&group_views::list_matching(cluster, is_wanted)?)
+                let list = group_views::list(cluster, is_wanted, LAGS_TIME)?;
+                output.table(&list.table)?;
+                if let Some(warning) = list.warning {
+                    warn(&format!("{warning}; select fewer with a pattern"));
+                }
+                Ok(())
             }
             Self::Describe(arguments) => arguments.run(cluster, output),
             Self::Delete { group } => {

@@ -19,6 +19,7 @@ const FIELDS: [&str; 7] = [
     "value",
     "headers",
 ];
+const CONTENT_FIELDS: [&str; 3] = ["key", "value", "headers"];
 /// The fields that it adds when it decodes.
 const DECODING_FIELDS: [&str; 8] = [
     "key_decoded",
@@ -67,14 +68,33 @@ impl JsonRecord {
     }
 }
 
-/// Checks that the line is an object with a value, a key or headers, and no field that `consume --json` does not print.
-pub(super) fn check_fields(line: &[u8]) -> Result<()> {
+/// Whether the first line of an input shows that all are records.
+pub(super) fn begins_records(line: &[u8]) -> bool {
+    let is_from_consume = field_names(line).is_ok_and(|fields| !is_short(&fields));
+    if is_from_consume {
+        check_fields(line).is_ok()
+    } else {
+        JsonRecord::parse(line).is_ok()
+    }
+}
+
+fn is_short(fields: &BTreeSet<String>) -> bool {
+    fields.len() > 1
+        && fields.contains("value")
+        && fields
+            .iter()
+            .all(|name| CONTENT_FIELDS.contains(&name.as_str()))
+}
+
+/// Checks that the line is an object with the field names of `consume --json`, or only with a value and a key or headers.
+fn check_fields(line: &[u8]) -> Result<()> {
     let fields = field_names(line)?;
-    ensure!(fields.contains("value"), r#"there is no "value""#);
-    ensure!(
-        fields.contains("key") || fields.contains("headers"),
-        r#"there is no "key""#
-    );
+    if is_short(&fields) {
+        return Ok(());
+    }
+    for name in FIELDS {
+        ensure!(fields.contains(name), "there is no {name:?}");
+    }
     for name in fields.iter().map(String::as_str) {
         ensure!(
             FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
@@ -99,9 +119,9 @@ pub(super) fn near_miss(line: &[u8]) -> Option<String> {
             String::from("the records are in an array; `jq -c '.[]'` prints each on a line")
         });
     }
-    resembles_record(line).then(|| match check_fields(line) {
-        Ok(()) => String::from("the first line is no record"),
-        Err(error) => error.to_string(),
+    resembles_record(line).then(|| match JsonRecord::parse(line) {
+        Ok(_) => String::from("the first line is no record"),
+        Err(error) => format!("{error:#}"),
     })
 }
 
@@ -163,6 +183,8 @@ mod tests {
     fn a_tombstone_needs_only_a_key_and_a_value() {
         let record = JsonRecord::parse(br#"{"key":"a","value":null}"#).unwrap();
         assert_eq!((record.key, record.value), (Some(b"a".to_vec()), None));
+        assert!(!begins_records(br#"{"key":"a","value":21.5}"#));
+        assert!(!begins_records(br#"{"key":"a","value":"v","partition":2}"#));
     }
 
     #[test]
@@ -192,7 +214,11 @@ mod tests {
         let whole =
             r#""topic":"t","partition":0,"offset":1,"time":"","key":"k","value":"v","headers":[]"#;
         for (line, reason) in [
-            (r#"{"key":"k","value":"v","ts":1}"#, r#"unknown field "ts""#),
+            (
+                r#"{"key":"k","value":"v","ts":1}"#,
+                r#"there is no "topic""#,
+            ),
+            (r#"{"key":"k","value":21.5}"#, "expected a string"),
             (
                 format!(r#"{{{whole},"id":1}}"#).as_str(),
                 r#"unknown field "id""#,

@@ -38,12 +38,21 @@ trait Action {
     /// The operations that the user must be authorized for, to name them in a denial.
     fn needs(&self) -> Vec<Access>;
 
+    /// How long the first connection is retried. By default a wrong address is reported at once.
+    fn connect_timeout(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()>;
 }
 
 impl<T: Subcommand + Action> Action for Subcommands<T> {
     fn needs(&self) -> Vec<Access> {
         self.action.needs()
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.action.connect_timeout()
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
@@ -93,8 +102,9 @@ impl ConfigCommand {
 }
 
 fn run<T: Args + Action>(command: CommandArguments<T>) -> ExitCode {
-    // Without retries, so that a wrong address is reported at once.
-    let opened = command.target.open("millrace", Duration::ZERO);
+    let opened = command
+        .target
+        .open("millrace", command.what.connect_timeout());
     let mut cluster = match opened.and_then(connect) {
         Ok(cluster) => cluster,
         Err(error) => return report::finish(Failures::new(), Err(error)),

@@ -13,7 +13,7 @@ use protocol::error_code::ErrorCode;
 use protocol::records::Header;
 
 use crate::client_commands::Action;
-use crate::client_commands::json_record::{JsonRecord, check_fields, near_miss};
+use crate::client_commands::json_record::{JsonRecord, begins_records, near_miss};
 use crate::client_commands::report::{Output, warn};
 use crate::records::lines::{LineFormat, produce_lines};
 use crate::text::pair;
@@ -92,7 +92,7 @@ impl ProduceArguments {
             if mem::take(&mut is_first) && (has_keys || may_be_records) {
                 let text = without_byte_order_mark(line)?;
                 // Decided once, so that a truncated record is an error and does not become a value.
-                has_records = may_be_records && check_fields(text).is_ok();
+                has_records = may_be_records && begins_records(text);
                 if has_keys || has_records {
                     line = text;
                 }

@@ -68,21 +68,24 @@ pub(crate) enum TopicAction {
     /// Increase a topic's partition count; this changes which partition a key maps to
     Grow { topic: String, partitions: i32 },
     /// Delete topics and their records
-    Delete {
-        #[arg(required = true)]
-        topics: Vec<String>,
-        /// A topic that does not exist is no error
-        #[arg(long)]
-        if_exists: bool,
-        /// The topics are regular expressions, which match whole names and no internal topic
-        #[arg(short, long)]
-        regex: bool,
-        /// Delete the topics that match instead of only listing them
-        #[arg(long, requires = "regex")]
-        execute: bool,
-    },
+    Delete(DeleteArguments),
     /// Delete the oldest records of a topic
     DeleteRecords(DeleteRecordsArguments),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct DeleteArguments {
+    #[arg(required = true)]
+    topics: Vec<String>,
+    /// A topic that does not exist is no error
+    #[arg(long)]
+    if_exists: bool,
+    /// The topics are regular expressions, which match whole names and no internal topic
+    #[arg(short, long)]
+    regex: bool,
+    /// Delete the topics that match instead of only listing them
+    #[arg(long, requires = "regex")]
+    execute: bool,
 }
 
 #[derive(Args, Debug)]
@@ -116,10 +119,9 @@ impl Action for TopicAction {
             Self::Size { .. } => vec![Access::cluster("Describe")],
             Self::Grow { topic, .. } => vec![Access::topic("Alter", topic)],
             Self::DeleteRecords(arguments) => vec![Access::topic("Describe", &arguments.topic)],
-            Self::List { .. }
-            | Self::Describe { .. }
-            | Self::Create { .. }
-            | Self::Delete { .. } => Vec::new(),
+            Self::List { .. } | Self::Describe { .. } | Self::Create { .. } | Self::Delete(_) => {
+                Vec::new()
+            }
         }
     }
 
@@ -174,33 +176,7 @@ impl Action for TopicAction {
                 cluster.add_partitions(&topic, partitions, &[])?;
                 output.confirm(&format!("Topic {topic} has {partitions} partitions now."))
             }
-            Self::Delete {
-                mut topics,
-                if_exists,
-                regex,
-                execute,
-            } => {
-                if regex {
-                    topics = selection::matching_topics(cluster, &NamePattern::any_of(&topics)?)?;
-                    ensure!(if_exists || !topics.is_empty(), "no topic matches");
-                    output.table(&Table::new(
-                        &["topic"],
-                        topics.iter().map(|name| json!([name])),
-                    ))?;
-                    if !execute {
-                        errln!("Nothing is changed without --execute.");
-                        return Ok(());
-                    }
-                }
-                let change = TopicChange {
-                    operation: "Delete",
-                    confirmation: "Deleted",
-                    ignored: if_exists.then_some(ErrorCode::UnknownTopicOrPartition),
-                };
-                change.apply(cluster, &topics, output, |cluster, topic| {
-                    cluster.delete_topics(vec![topic.to_owned()])
-                })
-            }
+            Self::Delete(arguments) => arguments.run(cluster, output),
             Self::DeleteRecords(arguments) => arguments.run(cluster, output),
         }
     }
@@ -239,6 +215,30 @@ impl TopicChange {
             }
         }
         Ok(())
+    }
+}
+
+impl DeleteArguments {
+    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        let mut topics = self.topics;
+        if self.regex {
+            topics = selection::matching_topics(cluster, &NamePattern::any_of(&topics)?)?;
+            ensure!(self.if_exists || !topics.is_empty(), "no topic matches");
+            let rows = topics.iter().map(|name| json!([name]));
+            output.table(&Table::new(&["topic"], rows))?;
+            if !self.execute {
+                errln!("Nothing is changed without --execute.");
+                return Ok(());
+            }
+        }
+        let change = TopicChange {
+            operation: "Delete",
+            confirmation: "Deleted",
+            ignored: self.if_exists.then_some(ErrorCode::UnknownTopicOrPartition),
+        };
+        change.apply(cluster, &topics, output, |cluster, topic| {
+            cluster.delete_topics(vec![topic.to_owned()])
+        })
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct CheckArguments {
     #[arg(long, value_name = "MIB", default_value_t = 1024, requires = "disk", value_parser = value_parser!(u32).range(8..))]
     pub(super) file_mib: u32,
     /// Duration of each of the five measurements
-    #[arg(long, value_name = "SECONDS", default_value_t = 3, requires = "disk", value_parser = value_parser!(u16).range(1..=3600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 3, requires = "disk", value_parser = crate::text::seconds_up_to_an_hour::<u16>)]
     pub(super) seconds: u16,
 }
 

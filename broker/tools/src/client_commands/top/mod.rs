@@ -13,7 +13,7 @@ use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
 use admin::cluster::denial::Access;
 use admin::cluster::error::is_denial;
-use admin::group_views;
+use admin::group_views::{self, LAGS_TIME_BRIEF};
 use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use admin::topic_summary::LogOffsets;
 use admin::views::Table;
@@ -78,9 +78,11 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
         }
         let offsets = despite_unreachable_brokers(cluster, unreachable, log_offsets)?;
         let now = clock::monotonic();
+        let list = |cluster: &mut Cluster| group_views::list(cluster, |_| true, LAGS_TIME_BRIEF);
+        let groups = despite_unreachable_brokers(cluster, unreachable, list)?;
         let refresh = Refresh {
             topics: busiest_topics(&before, &offsets, now - then)?,
-            groups: despite_unreachable_brokers(cluster, unreachable, group_views::list)?,
+            groups: groups.table,
             // A denied request is not repeated, because the broker logs each.
             survey: if may_describe_cluster {
                 survey(cluster)?
@@ -98,6 +100,7 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
                 .iter()
                 .flat_map(|survey| survey.failures.clone()),
         );
+        warnings.extend(groups.warning);
         if is_on_screen {
             refresh.draw(&warnings)?;
         } else {

@@ -17,6 +17,7 @@ use admin::cluster::configs::Kind;
 use admin::cluster::denial::Access;
 use admin::cluster::error::check;
 use admin::cluster::{ANY, Cluster};
+use admin::group_views::{self, LAGS_TIME};
 use admin::text::{time, with_causes};
 use admin::{broker_status, views};
 use anyhow::{Context as _, Result, anyhow};
@@ -123,7 +124,7 @@ impl Bundle<'_> {
         self.add("partitions.json", "Describe", partitions)?;
         self.add("topic-configs.json", "DescribeConfigs", topic_configs)?;
         self.add("groups.json", "Describe", |cluster| {
-            admin::group_views::list(cluster).map(Value::from)
+            group_views::list(cluster, |_| true, LAGS_TIME).map(Value::from)
         })?;
         self.add("quotas.json", "DescribeConfigs", |cluster| {
             views::quotas(cluster).map(Value::from)

@@ -22,7 +22,7 @@ pub(crate) struct BalanceArguments {
     #[arg(long)]
     pub(crate) by_traffic: bool,
     /// Measure the traffic for this long
-    #[arg(long, value_name = "SECONDS", requires = "by_traffic", default_value_t = 30, value_parser = value_parser!(u64).range(1..=3600))]
+    #[arg(long, value_name = "SECONDS", requires = "by_traffic", default_value_t = 30, value_parser = crate::text::seconds_up_to_an_hour::<u64>)]
     pub(crate) measure: u64,
     /// Move nothing unless a broker's traffic is this far above the mean
     #[arg(long, value_name = "PERCENT", requires = "by_traffic", default_value_t = 10, value_parser = percent())]
