@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
+use host::escape::escaped;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
@@ -28,6 +29,10 @@ macro_rules! errln {
     ($($argument:tt)*) => {
         drop(std::io::Write::write_all(&mut std::io::stderr(), $crate::text::output_line(&format!($($argument)*)).as_bytes()))
     };
+}
+
+pub(crate) fn warn(text: &str) {
+    errln!("millrace: warning: {}", escaped(text));
 }
 
 /// Reports an error and returns the exit code. A closed pipe (`| head`) is not a failure.

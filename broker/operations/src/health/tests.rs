@@ -228,7 +228,7 @@ fn the_worst_comes_first_and_internal_topics_last() {
     assert_eq!(problem_kinds(&evidence), expected);
     assert_eq!(
         report.problems[0].message,
-        "offline: 1 partition of c. Start the broker of an in-sync replica, or accept a loss with an unclean leader election"
+        "offline: 1 partition of c. Their leaders do not respond: check that they are running, and can be reached at their advertised addresses"
     );
 }
 

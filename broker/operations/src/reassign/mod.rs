@@ -12,6 +12,7 @@ mod schedule;
 pub mod task;
 mod throttle;
 pub mod throttle_values;
+pub mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use admin::text::{join, some_of};
 use planner::Goal;
 
+use crate::reassign::traffic::Targets;
 use crate::sizes::Sizes;
 use crate::state::{ClusterState, Partition};
-use crate::traffic::Targets;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {

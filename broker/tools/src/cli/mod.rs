@@ -90,7 +90,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
             }
         }
         Some(Command::Start(arguments)) => run_broker(&arguments, start),
-        Some(Command::Client(command)) => command.run(),
+        Some(Command::Client(command)) => command.run(node_settings),
         Some(Command::Check(arguments)) => exit_code(check::check(&arguments)),
         Some(Command::Tune(arguments)) => exit_code(check::tune::run(&arguments)),
         Some(Command::Generate(command)) => exit_code(generate::run(command)),
@@ -177,7 +177,7 @@ fn configure(
 }
 
 /// The settings of the node that has this configuration file.
-pub(crate) fn node_settings(file: &Path) -> Result<Settings, ConfigError> {
+fn node_settings(file: &Path) -> Result<Settings, ConfigError> {
     let arguments = StartArguments {
         file: Some(file.to_owned()),
         ..StartArguments::default()

@@ -9,7 +9,8 @@ use clap::{Args, Subcommand};
 use protocol::messages::AclDescription;
 
 use crate::client_commands::Action;
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
+use crate::output::warn;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AclAction {

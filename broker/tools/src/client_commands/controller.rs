@@ -18,8 +18,9 @@ use operations::health::{
 use protocol::messages::add_raft_voter_request::Listener;
 use serde_json::json;
 
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
 use crate::client_commands::{Action, RETRY_TIMEOUT};
+use crate::output::warn;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ControllerAction {

@@ -10,8 +10,9 @@ use admin::views::{self, Table};
 use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
 
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
 use crate::client_commands::{Action, selection};
+use crate::output::warn;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupAction {

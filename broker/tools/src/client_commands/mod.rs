@@ -11,7 +11,7 @@ mod password;
 mod produce;
 mod profile;
 mod quota;
-pub(crate) mod report;
+mod report;
 mod selection;
 mod top;
 mod topic;
@@ -29,7 +29,7 @@ use clap::{Args, Subcommand};
 use self::arguments::{ClientCommand, CommandArguments, ConfigCommand, Subcommands};
 pub(crate) use self::consume::print_records;
 use self::report::{Failures, Output};
-use crate::target::PROFILE_PROPERTY;
+use crate::target::{LoadSettings, PROFILE_PROPERTY};
 
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -61,7 +61,7 @@ impl<T: Subcommand + Action> Action for Subcommands<T> {
 }
 
 impl ClientCommand {
-    pub(crate) fn run(self) -> ExitCode {
+    pub(crate) fn run(self, load_settings: LoadSettings) -> ExitCode {
         match self {
             Self::Profile(arguments) => {
                 let mut output = Output::new(arguments.json);
@@ -77,7 +77,7 @@ impl ClientCommand {
             Self::Controller(mut command) => {
                 command
                     .target
-                    .set_node_file(command.what.action.node_file());
+                    .set_node_file(command.what.action.node_file(), load_settings);
                 run(command)
             }
             Self::Produce(command) => run(command),

@@ -9,7 +9,7 @@ use clap::Args;
 use config::properties::decode;
 use host::escape::escaped;
 
-use crate::client_commands::report::warn;
+use crate::output::warn;
 use crate::password_text;
 
 const INPUT_BYTES_MAX: usize = 8192;

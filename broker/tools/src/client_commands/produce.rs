@@ -14,7 +14,8 @@ use protocol::records::Header;
 
 use crate::client_commands::Action;
 use crate::client_commands::json_record::{JsonRecord, begins_records, near_miss};
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
+use crate::output::warn;
 use crate::records::lines::{LineFormat, produce_lines};
 use crate::text::pair;
 

@@ -12,7 +12,8 @@ use sasl::Mechanism;
 use serde_json::json;
 
 use crate::client_commands::password::PasswordSource;
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
+use crate::output::warn;
 use crate::target::ClientOptions;
 use crate::target::profile::{REGISTRY_URL, SERVERS, jaas_entry, parse_servers, shown_value};
 use crate::target::profile_store::ProfileStore;

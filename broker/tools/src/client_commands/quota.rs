@@ -12,7 +12,8 @@ use protocol::messages::OpData;
 use protocol::messages::alter_client_quotas_request::EntityData;
 
 use crate::client_commands::Action;
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
+use crate::output::warn;
 use crate::text::pair;
 
 #[derive(Debug, Subcommand)]

@@ -43,10 +43,6 @@ impl Output {
     }
 }
 
-pub(crate) fn warn(text: &str) {
-    errln!("millrace: warning: {}", escaped(text));
-}
-
 /// Prints the errors, and returns the exit code.
 pub(super) fn finish(failures: Failures, done: Result<()>) -> ExitCode {
     let print = |error: &anyhow::Error| errln!("millrace: {}", escaped(&with_causes(error)));

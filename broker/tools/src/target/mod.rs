@@ -10,16 +10,17 @@ use std::time::Duration;
 use admin::cluster::{Cluster, ConnectOptions};
 use anyhow::{Context as _, Result};
 use clap::Args;
+use config::Settings;
 use config::client_properties::{Properties, complete, read_properties, to_layers};
 use config::listeners::SecurityProtocol;
 use config::load::process_environment;
+use config::problem::ConfigError;
 use security::outbound;
 
 use self::node_addresses::Servers;
 use self::profile::{Choice, REGISTRY_URL, SERVERS};
 use self::profile_store::ProfileStore;
-use crate::cli::node_settings;
-use crate::client_commands::report::warn;
+use crate::output::warn;
 use crate::text::pair;
 
 /// The client property that holds the name of the profile in use.
@@ -38,7 +39,16 @@ pub(crate) struct Target {
     is_script: bool,
     /// The configuration file of a node, whose addresses apply if neither an option nor a profile has any.
     #[arg(skip)]
-    node_file: Option<PathBuf>,
+    node_file: Option<NodeFile>,
+}
+
+/// Reads the settings of the node that has a configuration file.
+pub(crate) type LoadSettings = fn(&Path) -> Result<Settings, ConfigError>;
+
+#[derive(Debug, Clone)]
+struct NodeFile {
+    path: PathBuf,
+    load: LoadSettings,
 }
 
 /// The options that become client properties.
@@ -92,8 +102,11 @@ impl Target {
         self.options.command_property.push(property);
     }
 
-    pub(crate) fn set_node_file(&mut self, file: Option<&Path>) {
-        self.node_file = file.map(Path::to_owned);
+    pub(crate) fn set_node_file(&mut self, file: Option<&Path>, load: LoadSettings) {
+        self.node_file = file.map(|path| NodeFile {
+            path: path.to_owned(),
+            load,
+        });
     }
 
     /// The node's file can be one that only Apache Kafka accepts, so a failure to load it is only a warning.
@@ -104,7 +117,7 @@ impl Target {
                 Ok(servers) => return Ok(servers),
                 Err(error) => warn(&format!(
                     "connecting to {DEFAULT_SERVER}, because the addresses in {} cannot be used: {error}",
-                    file.display()
+                    file.path.display()
                 )),
             }
         }
@@ -154,11 +167,11 @@ impl Target {
     }
 }
 
-fn servers_in(node_file: &Path, properties: &Properties) -> Result<Servers> {
+fn servers_in(file: &NodeFile, properties: &Properties) -> Result<Servers> {
     let name = properties.get("security.protocol");
     let protocol = name.and_then(|name| SecurityProtocol::parse(name.trim()));
     let protocol = protocol.unwrap_or(SecurityProtocol::Plaintext);
-    node_addresses::of(&node_settings(node_file)?, protocol).with_context(|| {
+    node_addresses::of(&(file.load)(&file.path)?, protocol).with_context(|| {
         format!(
             "none has the client's security.protocol, {}",
             protocol.name()

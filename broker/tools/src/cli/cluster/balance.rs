@@ -13,10 +13,10 @@ use operations::reassign::min_isr::{min_isrs, refused_writes};
 use operations::reassign::plan::{plan, removal_by_starting};
 use operations::reassign::requests::due_elections;
 use operations::reassign::task::{Task, Topics, matches_pattern};
+use operations::reassign::traffic::{self, Balance};
 use operations::reassign::{Executor, Outcome, explain};
 use operations::sizes::Sizes;
 use operations::state::ClusterState;
-use operations::traffic::{self, Balance};
 use planner::Goal;
 
 use super::reassign::arguments::{BalanceArguments, PlanArguments, ReplicationFactorArguments};

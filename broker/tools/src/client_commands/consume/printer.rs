@@ -12,7 +12,7 @@ use schemas::{DecodeError, Decoded, Decoder, Decoding, Subject};
 use serde_json::json;
 
 use super::template::{Part, Template};
-use crate::client_commands::report::warn;
+use crate::output::warn;
 
 /// The maximum size of a header as a JSON value, apart from its text. On the wire, a header can be as small as two
 /// bytes.

@@ -25,7 +25,8 @@ use serde_json::json;
 
 use self::terminal::Keys;
 use crate::client_commands::Action;
-use crate::client_commands::report::{Output, warn};
+use crate::client_commands::report::Output;
+use crate::output::warn;
 use crate::tables::print_table;
 use crate::text::positive_seconds;
 
