@@ -57,9 +57,11 @@ def test_records_survive_a_round_trip_through_json_and_have_a_size(cluster, shel
         copied = consumer.consume(len(written), TIMEOUT)
     assert [(record.key(), record.value(), record.headers() or []) for record in copied] == written
     printed = shell.run("consume original --json -n 1")
-    shell.fails("produce copy --json", "line 2", "not a record like those of `consume --json`", data=printed + printed[:-5])
+    shell.fails(
+        "produce copy --json", "line 2", "not a record like those of `consume --json`", data=printed + printed[:-5]
+    )
     shell.create("documents")
-    inputs = ["text\n\n", '\ufeff{"id": 1}\n', '{"key": "k", "value": "v"}\n' + printed]
+    inputs = ["text\n\n", '\ufeff{"id": 1}\n', '{"key": "k", "value": "v", "id": 1}\n' + printed]
     for lines in inputs:
         shell.run("produce documents --json", lines)
     assert shell.run("consume documents --until end") == "".join(inputs)
