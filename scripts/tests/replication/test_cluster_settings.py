@@ -77,7 +77,7 @@ def test_a_min_isr_that_the_stored_default_overrides_is_logged(cluster):
     assert not node.log_lines("min.insync.replicas")
     node.settings["min.insync.replicas"] = 2
     start(node)
-    wait_for_log(node, "--entity-default --add-config min.insync.replicas=2")
+    wait_for_log(node, 'config set broker "" min.insync.replicas=2')
 
 
 def test_log_directories_are_described_without_their_trailing_slashes(cluster):
