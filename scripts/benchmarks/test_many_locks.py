@@ -11,8 +11,8 @@ import time
 from pathlib import Path
 
 from harness import Cluster, Connection, Node, record_batch
+from harness.share_queue import DELIVERY_LIMIT, LOCK_DURATION, QUICK, Queue
 from harness.steady_producer import SteadyProducer
-from tests.share_groups.queues import DELIVERY_LIMIT, LOCK_DURATION, QUICK, Queue
 
 CONSUMERS, RECORDS_PER_CONSUMER, RECORD_BYTES = 1000, 100, 100
 # They fill the 2,000 offsets that a partition may have in flight.

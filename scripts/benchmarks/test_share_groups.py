@@ -15,9 +15,8 @@ from benchmarks.rivals import KAFKA, MILLRACE, Rival, Runs, in_turn, running
 from benchmarks.summary import median, number, spread
 from broker import JAVA_AS_SHIPPED
 from harness import Cluster, Fields, KafkaNode, record_batch, run
-from tests.share_groups.queues import Queue
-from tests.share_groups.share_clients import Client, Consumer
-from tests.share_groups.workers import PROGRAM
+from harness.share_clients import QUEUE_PROGRAM, Client, Consumer
+from harness.share_queue import Queue
 from tool_runner import fresh
 
 RUNS = 5
@@ -51,7 +50,7 @@ def records_per_cpu_second(rival: Rival, records_per_fetch: int) -> Fields:
     source = [f"-bootstrap={node.address}", f"-name={queue.name}", f"-partitions={PARTITIONS}"]
     load = [f"-consumers={CONSUMERS_PER_PARTITION}", f"-records={records}", f"-at-once={records_per_fetch}"]
     before = node.cpu_seconds()
-    run(PROGRAM, "drain", *source, *load, timeout=300)
+    run(QUEUE_PROGRAM, "drain", *source, *load, timeout=300)
     rate = PARTITIONS * records / (node.cpu_seconds() - before)
     queue.wait_until_done()
     print(f"{rival.name}, {records_per_fetch} per fetch: {rate:,.0f}", file=sys.stderr, flush=True)

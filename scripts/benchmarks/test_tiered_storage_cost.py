@@ -17,7 +17,8 @@ import paths
 from benchmarks.rivals import SETTINGS, Rival, in_turn
 from benchmarks.summary import p99_ms, spread, table
 from harness import Cluster, Fields, run, wait_until
-from tests.tiers.tiers import EARLIEST_LOCAL, TIERED, Store, offset
+from harness.object_store import Store
+from harness.tiering import EARLIEST_LOCAL, TIERED, offset
 
 RUNS = 5
 HISTORY_MEGABYTES, MEGABYTES_PER_SECOND = 5000, 100

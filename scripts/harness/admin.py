@@ -172,3 +172,12 @@ def config_changes(resource_type: int, name: object, configs: Mapping[str, objec
 
 def _config_entries(configs: Mapping[str, object]) -> list[Fields]:
     return [{"name": name, "value": config_text(value)} for name, value in configs.items()]
+
+
+def call_until_accepted(node: Node, api: str, version: int, request: Fields) -> Fields:
+    """Repeats a request until its response has no error."""
+    return wait_until(
+        lambda: Admin([node]).checked_call(api, version, request),
+        f"{node.name} accepts {api}",
+        retry_on=(AssertionError, ConnectionError),
+    )

@@ -1,5 +1,7 @@
 """Common requests. Those about a topic are for its first partition."""
 
+from collections.abc import Iterable
+
 from harness.admin import BROKER_RESOURCE, config_changes
 from harness.connection import LATEST, Fields, produce_request
 from harness.records import record_batch
@@ -63,3 +65,10 @@ def create_token(*renewers: str, owner: str | None = None, lifetime_ms: int = -1
 
 def principals(*names: str) -> list[Fields]:
     return [{"principal_type": "User", "principal_name": name} for name in names]
+
+
+def delete_records_request(
+    topic: str, offset: int, timeout_ms: int = 30000, partitions: Iterable[int] = (0,)
+) -> Fields:
+    deletions = [{"partition_index": index, "offset": offset} for index in partitions]
+    return {"topics": [{"name": topic, "partitions": deletions}], "timeout_ms": timeout_ms}

@@ -27,6 +27,9 @@ from pausing import pause
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
 RSS_SAMPLE_SECONDS = 0.05
+# A prefix: writes beyond the file size limit fail instead of killing the process. The log goes through a pipe, which
+# has no limit.
+SURVIVES_FILE_LIMIT = ["bash", "-c", 'trap "" XFSZ; exec "$@" > >(cat) 2>&1', "bash"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -209,6 +212,10 @@ class Node(CheckedProcess):
 
     def log_lines(self, pattern: str) -> list[str]:
         return [line for line in self.log.read_text(errors="replace").splitlines() if re.search(pattern, line)]
+
+    def wait_for_log(self, pattern: str) -> list[str]:
+        """Returns the lines that match."""
+        return wait_until(lambda: self.log_lines(pattern), f"{self.name} logs '{pattern}'")
 
     def anonymous_rss(self) -> int:
         return self._proc_field("status", "RssAnon") * KIB

@@ -43,13 +43,13 @@ PARTS = [
     Part("packages", "", takes_only_defaults=True, follows_changes=True, workers=4),
     Part("builds", "packaging/.*(cargo_install|arm64)"),
     Part("kubernetes", "packaging/test_chart"),
-    Part("installation", "packaging/|upgrade/|security_procedures/|manual/"),
+    Part("installation", "packaging/|upgrade/|manual/"),
     Part("conformance", "conformance/"),
     Part("migration", "migration/|old_formats/|tiers/"),
-    Part("compatibility", "authorization/|clients/|commands/|console/|old_clients/|settings/"),
+    Part("compatibility", "authorization/|clients/|commands/|console/|old_clients/|quotas/|settings/"),
     Part("soak", "soak/"),
-    Part("load", "capacity/|disks/|generator/|harness_checks/|resources/|scaling/"),
-    Part("outages", "outages/"),
+    Part("load", "generator/|harness_checks/|resources/|shards/"),
+    Part("outages", "coordinators/|disks/|gray_failures/|healing/"),
     Part("faults", ""),
 ]
 

@@ -51,18 +51,13 @@ class Source:
         self.inputs = {folder: self._hash_inputs(folder) for folder in list(self._code)}
 
     def _hash_inputs(self, folder: str) -> str:
-        """A folder depends on every file, except for the test folders, pages and tools that it does not use."""
-        folders = self._with_imported({folder})
-        reads_pages = any('.md"' in self._code[each] for each in folders)
+        """A folder depends on every file, except for other test folders, and pages and tools that it does not use."""
+        reads_pages = '.md"' in self._code[folder]
 
         def is_input(file: str) -> bool:
             if file.startswith(TOOLS):
-                return TOOLS_FOLDER in folders
-            return reads_pages if file.endswith(PAGE_SUFFIXES) else folder_of(file) in {None, *folders}
+                return folder == TOOLS_FOLDER
+            return reads_pages if file.endswith(PAGE_SUFFIXES) else folder_of(file) in {None, folder}
 
         inputs = [entry for entry in self._objects.items() if folder == WHOLE_TREE_FOLDER or is_input(entry[0])]
         return digest(repr(inputs).encode())
-
-    def _with_imported(self, folders: set[str]) -> set[str]:
-        imported = {name for each in folders for name in re.findall(r"(?:from|import) tests\.(\w+)", self._code[each])}
-        return folders if imported <= folders else self._with_imported(folders | imported)

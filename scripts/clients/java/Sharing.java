@@ -14,7 +14,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
-/** Java's share consumers, steered as {@code shares/share_clients.py} tells: {@code Sharing BOOTSTRAP}. */
+/** Java's share consumers, steered as {@code harness/share_clients.py} tells: {@code Sharing BOOTSTRAP}. */
 public final class Sharing {
     private final KafkaShareConsumer<String, String> consumer;
     private final Map<Long, ConsumerRecord<String, String>> held = new HashMap<>();

@@ -1,4 +1,4 @@
-"""confluent-kafka's share consumers, for tests/share_groups/share_clients.py: `sharing.py BOOTSTRAP`."""
+"""confluent-kafka's share consumers, for harness/share_clients.py: `sharing.py BOOTSTRAP`."""
 
 import sys
 

@@ -2,7 +2,10 @@
 
 import pytest
 
-pytest.register_assert_rewrite("tests")  # also the modules that tests share
+# A failed assertion shows its values also in these modules, which tests share.
+pytest.register_assert_rewrite(
+    "tests", "harness.http_port", "harness.secured_tools", "harness.share_clients", "harness.share_queue"
+)
 
 pytest_plugins = [
     "harness.plugin.components",

@@ -9,6 +9,7 @@ from typing import TypeVar, cast
 
 import pytest
 
+import disks
 from harness.cluster import DEFAULT_SHARDS, OPEN_CLUSTERS, Cluster
 from harness.interrupts import reclaim_directory
 from harness.kafka_node import KafkaNode
@@ -129,3 +130,15 @@ def _scratch_directory(request: pytest.FixtureRequest, name: str) -> Iterator[Pa
     yield directory
     if not request.node.stash.get(HAS_FAILED, False):
         shutil.rmtree(directory)
+
+
+@pytest.fixture
+def disk(cluster: Cluster) -> Iterator[disks.Disk]:
+    """A file system for a second log directory, which the test can make fail or hang."""
+    if reason := disks.missing():
+        pytest.skip(f"no loop-mounted file systems: {reason}")
+    disk = disks.Disk(cluster.directory)
+    yield disk
+    for node in cluster.nodes:
+        node.kill()
+    disk.unmount()

@@ -11,10 +11,10 @@ import time
 from harness import KIB, error_codes, messages
 from harness.acls import DENY, Acl, Operation, ResourceType
 from harness.frames import framed, receive_frame
+from harness.probes import REFUSALS
 from harness.secured_cluster import ADMIN, ALICE, BOB, BRIEF_SECONDS
 from logins import HASHES, OAUTHBEARER, PLAIN, SCRAM_256, SCRAM_512, Login, Scram
 from side import CLOSED
-from tests.security.probes import REFUSALS
 
 TOPIC = "untouched"
 ILLEGAL_SASL_STATE = 34

@@ -5,7 +5,7 @@ import pytest
 import paths
 from harness import COMBINED, CONTROLLER, millrace, run
 from harness.node import CLUSTER_ID
-from tests.replication.clusters import voter_ids
+from harness.quorum import voter_ids
 
 INVALID_USAGE = 2
 

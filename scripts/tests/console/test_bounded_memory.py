@@ -15,11 +15,10 @@ from typing import NamedTuple
 import pytest
 
 import paths
-from harness import KIB, MIB, Fields, Limits, error_codes, wait_until
+from harness import KIB, MIB, Fields, Limits, error_codes, hostile_data, wait_until
 from harness.connection import HOST
+from harness.hostile_data import CONFIGURED, WIDE
 from harness.steady_producer import SteadyProducer
-from tests.security import hostile_data
-from tests.security.hostile_data import CONFIGURED, WIDE
 
 MEMORY_CAP = 512 * MIB
 SESSION_MS = 1_200_000

@@ -5,13 +5,12 @@ import contextlib
 import pytest
 from playwright.sync_api import expect
 
-from harness import acls, http_client, messages, millrace
+from harness import acls, http_client, http_port, messages, millrace
 from harness.acls import Acl, Operation, ResourceType
 from harness.secured_cluster import ADMIN, ALICE
+from harness.startup import starts
 from logins import PLAIN, Login
 from tests.console.console_page import api, check_layouts, go, open_console, shows, submit
-from tests.security import http_port
-from tests.security.startup import starts
 
 UNKNOWN_DECODING = {"topic": "t", "text": "", "from": "end", "live": False, "keyDecoding": "xml"}
 DOWNLOAD = {"download": {"topic": "private", "partition": 0, "offset": 0, "part": "value"}}

@@ -32,8 +32,7 @@ FILES = {
     "scripts/install": f'#!/bin/sh\nln -sfn "{paths.CACHE}" "$(dirname "$0")/.cache"',
     "scripts/tests/manual/test_a.py": CASE.format(name=DEFAULT, markers="") + 'PAGE = "README.md"',
     "scripts/tests/soak/test_a.py": CASE.format(name=SOAK, markers="pytest.mark.long"),
-    "scripts/tests/outages/test_a.py": CASE.format(name=OUTAGE, markers="pytest.mark.long"),
-    "scripts/tests/outages/shared.py": "from tests.soak import test_a",
+    "scripts/tests/healing/test_a.py": CASE.format(name=OUTAGE, markers="pytest.mark.long"),
     "scripts/tests/source/test_a.py": CASE.format(name=MUTATION, markers="pytest.mark.release"),
 }
 GIT = ["git", "-c", "user.name=test", "-c", "user.email=test@millrace.example", "-c", "commit.gpgsign=false"]
@@ -109,9 +108,9 @@ def test_a_change_outdates_only_the_folders_that_depend_on_it(checkout):
         f"{results.DIRECTORY}/soak.jsonl": set(),
         "README.md": {"manual", "source"},
         "scripts/benchmarks/capacity.py": {"source"},
-        "scripts/tests/outages/data": {"outages", "source"},
-        "scripts/tests/soak/data": {"soak", "outages", "source"},
-        "Cargo.lock": {"manual", "soak", "outages", "source"},
+        "scripts/tests/healing/data": {"healing", "source"},
+        "scripts/tests/soak/data": {"soak", "source"},
+        "Cargo.lock": {"manual", "soak", "healing", "source"},
     }.items():
         before = Source(checkout.root).inputs
         checkout.commit({file: "changed"})

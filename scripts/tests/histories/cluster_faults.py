@@ -10,8 +10,8 @@ import error_lines
 from harness import KIB, MIB, wait_until
 from harness.admin import Admin
 from harness.network import CLIENTS
+from harness.small_disks import leave_free
 from tests.histories.machines import BROKERS, RESERVE, STARTUP_SECONDS
-from tests.outages.small_disks import leave_free
 
 DAY = 24 * 3600
 # A disk with less free space counts as full.

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import millrace, produce_request, record_batch
 from harness.commands import json_rows
 from harness.connection import PRODUCE_VERSION, error_codes
-from tests.outages.small_disks import assert_settles, problems
+from harness.health import problems
+from harness.partition_state import assert_settles
 
 CONFIGS = {
     "relaxed": {"millrace.durability": "relaxed"},

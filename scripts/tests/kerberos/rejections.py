@@ -1,8 +1,8 @@
 """Kafka's response to an invalid GSSAPI message, and the check that the connection ends with it."""
 
+from harness.probes import is_served
 from tests.kerberos.gssapi import send_token
 from tests.kerberos.kerberos_cluster import SASL_AUTHENTICATION_FAILED
-from tests.security.probes import is_served
 
 FAILED = {
     "error_code": SASL_AUTHENTICATION_FAILED,

@@ -10,11 +10,11 @@ import paths
 from certificates import Authority
 from harness import acls, error_codes, run
 from harness.acls import PREFIXED, Acl, Operation, ResourceType
+from harness.probes import is_served
+from harness.secured_tools import metric
 from tests.kerberos.gssapi import Initiator, authenticate
 from tests.kerberos.kdc import REALM, SERVICE
 from tests.kerberos.kerberos_cluster import ADMIN, ALICE, BOB, RULES, SASL_AUTHENTICATION_FAILED, running_kdc, user_of
-from tests.security.probes import is_served
-from tests.security.with_tools import metric
 from tool_runner import ToolRunner
 
 pytestmark = pytest.mark.needs("kerberos")

@@ -9,10 +9,10 @@ import pytest
 import paths
 from harness import KafkaNode, error_codes, messages, run, wait_until
 from harness.admin import SET
+from harness.probes import is_admitted
 from tests.kerberos.gssapi import Initiator
 from tests.kerberos.kdc import REALM, REALMS, TRUSTED_REALM
 from tests.kerberos.kerberos_cluster import RULES, accepted_user, user_of
-from tests.security.probes import is_admitted
 
 pytestmark = pytest.mark.needs("kerberos")
 

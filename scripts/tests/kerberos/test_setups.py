@@ -6,13 +6,12 @@ import socket
 
 import pytest
 
-from harness import TIMEOUT, millrace, wait_until
+from harness import TIMEOUT, http_port, millrace, wait_until
+from harness.http_port import FORBIDDEN, OK, UNAUTHORIZED, expect
 from logins import PLAIN, Login
 from tests.kerberos.gssapi import LIBRARY, Initiator
 from tests.kerberos.kdc import BROKER_PRINCIPAL, LOGIN_MODULE, REALM
 from tests.kerberos.kerberos_cluster import ADMIN, ALICE, RULES, accepted_user, jaas_setting
-from tests.security import http_port
-from tests.security.http_port import FORBIDDEN, OK, UNAUTHORIZED, expect
 
 pytestmark = [pytest.mark.needs("kerberos"), pytest.mark.usefixtures("millrace_only")]
 

@@ -7,20 +7,12 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from harness import TIMEOUT, Admin, Background, messages, wait_until
+from harness.admin import call_until_accepted
+from harness.lifecycle import start, stop, wait_until_unfenced
 from harness.node import CLUSTER_ID
+from harness.quorum import describe_quorum
+from harness.topologies import BOOTSTRAP_SERVERS, MIN_ISR_2, VOTERS, add_standalone_node, configure
 from tests.logging.node_log import NodeLog, expect, expect_in_any, expect_partitions
-from tests.replication.clusters import (
-    BOOTSTRAP_SERVERS,
-    MIN_ISR_2,
-    VOTERS,
-    add_standalone_node,
-    call_until_accepted,
-    configure,
-    describe_quorum,
-    start,
-    stop,
-    wait_until_unfenced,
-)
 
 SECRET = "not-for-the-log"
 SUMMARIZED_PARTITIONS = 60

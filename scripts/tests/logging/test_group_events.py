@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.admin import call_until_accepted
 from tests.logging.node_log import NodeLog, expect
-from tests.replication.clusters import call_until_accepted
 
 MEMBER = "bWVtYmVyLW9mLWEtZ3JvdQ"
 JOIN_EPOCH, LEAVE_EPOCH = 0, -1

@@ -3,8 +3,9 @@
 import pytest
 
 from harness import Connection, error_codes, messages, wait_until
+from harness.lifecycle import assert_exits, start, stop
+from harness.topologies import add_broker, add_standalone_node, configure
 from tests.logging.node_log import NodeLog, expect
-from tests.replication.clusters import add_broker, add_standalone_node, assert_exits, configure, start, stop
 
 OTHER_CLUSTER_ID = "b3RoZXItY2x1c3Rlci1pZA"
 REJECTED = "rejected a node of another cluster"

@@ -1,4 +1,4 @@
-"""Single-node configurations from images, charts, operators and tutorials, in configurations/.
+"""Single-node configurations from images, charts, operators and tutorials, in harness/configurations/.
 
 A file's first comments give the expected results:
 
@@ -12,14 +12,13 @@ connects to the loopback address and only compares the advertised one."""
 import collections
 import re
 import socket
-from pathlib import Path
 
 import pytest
 
 import paths
 from harness import TIMEOUT, Admin, Connection, Node, batches, messages, record_batch, wait_until
 
-CONFIGURATIONS = Path(__file__).with_name("configurations")
+CONFIGURATIONS = paths.SCRIPTS / "harness/configurations"
 PORT = re.compile(r"(://[^\s,]*?:)(\d+)(?=[\s,\\]|$)")
 LINE_WITH_DIRECTORIES = re.compile(r"^[\w.]*log[._]dirs?\s*[=:].*", re.MULTILINE | re.IGNORECASE)
 START_OF_PATH = re.compile(r"(?<=[=:,\s])/")

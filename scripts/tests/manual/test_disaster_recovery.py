@@ -11,9 +11,9 @@ import pytest
 
 import releases
 from harness import TIMEOUT, KafkaNode, Node, json_rows, kcat, millrace, wait_until
+from harness.manual import blocks, follow
 from servers import JvmServer
 from tests.manual.application import Application
-from tests.manual.sections import blocks, follow
 from tests.manual.test_procedures import start_three_nodes
 
 PAGE = "disaster-recovery.md"

@@ -10,8 +10,8 @@ from confluent_kafka import Consumer, Producer
 
 import paths
 from harness import TIMEOUT, json_rows, millrace, network, run, wait_until
+from harness.manual import blocks, follow, settings_in
 from process import Process
-from tests.manual.sections import blocks, follow, settings_in
 
 pytestmark = pytest.mark.isolated
 

@@ -8,9 +8,9 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from harness import MIB, TIMEOUT, json_rows, kcat, millrace, wait_until
+from harness.health import HEALTHY, status, wait_for_overridden_settings
 from harness.load import VerifiedLoad
-from tests.manual.sections import blocks, follow, settings_in
-from tests.operations.health_cluster import HEALTHY, status, wait_for_overridden_settings
+from harness.manual import blocks, follow, settings_in
 
 PAGE = "cluster.md"
 NODE_IDS = [1, 2, 3]

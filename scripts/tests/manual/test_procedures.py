@@ -5,10 +5,10 @@ import re
 import pytest
 
 import releases
-from harness import KIB, MIB, TIMEOUT, KafkaNode, kcat, run, wait_until
+from harness import KIB, MIB, TIMEOUT, KafkaNode, health, kcat, run, small_disks, wait_until
+from harness.lockstep_writer import Writer
+from harness.manual import blocks, follow
 from servers import JvmServer
-from tests.manual.sections import blocks, follow
-from tests.outages import small_disks
 
 
 def start_three_nodes(cluster):
@@ -36,11 +36,11 @@ def test_a_full_disk_is_freed(cluster):
     [node] = small_disks.start(cluster, 1)
     cluster.admin.create_topic("large")
     small_disks.leave_free(node, small_disks.RESERVE + 16 * MIB)
-    small_disks.Writer(cluster, "large").write_until_full(node)
+    Writer(cluster, "large").write_until_full(node)
     [block] = blocks("Free a full disk")
     follow(f"set -e\n{block}", BOOTSTRAP=node.address, TOPIC="large", RETENTION_MS="1")
-    wait_until(lambda: "disk_full" not in small_disks.problems(node), "the disk has space")
-    small_disks.Writer(cluster, "large", KIB).wait_for_write()
+    wait_until(lambda: "disk_full" not in health.problems(node), "the disk has space")
+    Writer(cluster, "large", KIB).wait_for_write()
 
 
 @pytest.mark.long

@@ -9,8 +9,8 @@ from confluent_kafka.admin import AdminClient
 
 import paths
 from harness import BROKER, MIB, TIMEOUT, VerifiedLoad, run, wait_until
+from harness.manual import blocks, follow
 from servers import OPTIONS as JVM_OPTIONS
-from tests.manual.sections import blocks, follow
 from tests.manual.test_procedures import with_addresses
 
 PAGE = "zones.md"

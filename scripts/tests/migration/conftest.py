@@ -1,6 +1,6 @@
 import pytest
 
-from tests.migration.mixed_cluster import MixedCluster
+from harness.mixed_cluster import MixedCluster
 
 
 @pytest.fixture

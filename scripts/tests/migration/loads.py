@@ -5,7 +5,7 @@ import random
 import types
 
 from harness import Background, error_codes, messages, wait_until
-from tests.migration.mixed_cluster import TOPIC_ALREADY_EXISTS
+from harness.mixed_cluster import TOPIC_ALREADY_EXISTS
 from traffic import Traffic
 
 CLIENT_CONFIG = {

@@ -18,10 +18,7 @@ from harness import (
 )
 from harness.acls import PREFIXED, TOPIC_AUTHORIZATION_FAILED, Acl, Operation, ResourceType
 from harness.admin import PREFERRED
-from harness.transactional_load import LongTransactions, TransactionalLoad, commit_offset, committed_offset
-from logins import PLAIN, SCRAM_256, Login
-from tests.migration.loads import CLIENT_CONFIG
-from tests.migration.mixed_cluster import (
+from harness.mixed_cluster import (
     JVM_TIMEOUT,
     SNAPSHOT_INTERVAL,
     TOPIC_ALREADY_EXISTS,
@@ -29,6 +26,9 @@ from tests.migration.mixed_cluster import (
     creation,
     internal_replicas,
 )
+from harness.transactional_load import LongTransactions, TransactionalLoad, commit_offset, committed_offset
+from logins import PLAIN, SCRAM_256, Login
+from tests.migration.loads import CLIENT_CONFIG
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PARTITIONS = len(CODECS)

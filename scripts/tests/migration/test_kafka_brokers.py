@@ -6,7 +6,8 @@ import re
 import pytest
 
 from harness import BROKER, Admin, KafkaNode, VerifiedLoad, error_codes, kcat, messages, segments, wait_until
-from tests.migration.mixed_cluster import (
+from harness.cluster_tools import POLL_SECONDS, Tools
+from harness.mixed_cluster import (
     METADATA_LOG,
     SNAPSHOT_INTERVAL,
     TOPIC_ALREADY_EXISTS,
@@ -15,7 +16,6 @@ from tests.migration.mixed_cluster import (
     internal_replicas,
     snapshot_offsets,
 )
-from tests.migration.tools import POLL_SECONDS, Tools
 
 pytestmark = pytest.mark.long
 

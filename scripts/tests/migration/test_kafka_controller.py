@@ -7,7 +7,8 @@ import pytest
 
 from harness import BROKER, TIMEOUT, Admin, KafkaNode, Node, error_codes, wait_until
 from harness.admin import TIMEOUT_MS
-from tests.migration.mixed_cluster import (
+from harness.cluster_tools import POLL_SECONDS, Tools
+from harness.mixed_cluster import (
     SNAPSHOT_INTERVAL,
     TOPIC_ALREADY_EXISTS,
     MixedCluster,
@@ -15,7 +16,6 @@ from tests.migration.mixed_cluster import (
     internal_replicas,
     snapshot_offsets,
 )
-from tests.migration.tools import POLL_SECONDS, Tools
 
 pytestmark = pytest.mark.long
 

@@ -9,11 +9,11 @@ import pytest
 
 from certificates import PASSWORD, Authority
 from harness import BROKER, CONTROLLER, KIB, MIB, KafkaNode, VerifiedLoad, wait_until
+from harness.cluster_tools import Tools
+from harness.message_sets import message, now_ms, replace_log
 from logins import PLAIN, SECRET_MARK, Login
 from tests.migration.loads import CLIENT_CONFIG, recorded_producers
 from tests.migration.migrate_command import BackgroundRun, Operator, PrintedNode, findings, printed_files
-from tests.migration.tools import Tools
-from tests.old_formats.message_sets import message, now_ms, replace_log
 
 RELEASE = "3.9"
 pytestmark = pytest.mark.needs(f"kafka-{RELEASE}")

@@ -6,11 +6,11 @@ import struct
 import pytest
 
 from harness import KafkaNode, Node, batches, wait_until
+from harness.cluster_tools import POLL_SECONDS, Tools, format_with_kafka
+from harness.mixed_cluster import JVM_TIMEOUT, METADATA_LOG
 from harness.records import FRAME
 from harness.segments import log_of
 from tests.migration.loads import TopicLoad
-from tests.migration.mixed_cluster import JVM_TIMEOUT, METADATA_LOG
-from tests.migration.tools import POLL_SECONDS, Tools, format_with_kafka
 
 pytestmark = pytest.mark.long
 

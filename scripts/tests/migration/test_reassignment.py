@@ -8,10 +8,10 @@ import pytest
 
 import paths
 from harness import BROKER, CONTROLLER, TIMEOUT, KafkaNode, VerifiedLoad, run, wait_until
+from harness.cluster_tools import Tools
+from harness.mixed_cluster import internal_replicas
 from harness.transactional_load import LongTransactions
 from tests.migration.loads import CLIENT_CONFIG, recorded_producers, wait_for_records
-from tests.migration.mixed_cluster import internal_replicas
-from tests.migration.tools import Tools
 from traffic import KINDS
 
 CLIENTS = paths.SCRIPTS / "clients"

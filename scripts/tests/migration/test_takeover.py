@@ -6,10 +6,10 @@ import pytest
 
 from harness import TIMEOUT, error_codes, produce_request, record_batch, wait_until
 from harness.admin import TOPIC_RESOURCE
+from harness.mixed_cluster import snapshot_offsets
 from harness.node import CLUSTER_ID
 from logins import SCRAM_256, Login
 from releases import REFERENCE, RELEASES
-from tests.migration.mixed_cluster import snapshot_offsets
 from tests.migration.takeover import IDEMPOTENT, REGISTRATION_TIMEOUT, SETTINGS, TOPICS, TakeoverCluster
 
 INVALID_TIMESTAMP, UNSUPPORTED_VERSION, INVALID_UPDATE_VERSION = 32, 35, 95

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from harness import Admin, error_codes, kcat, produce_request, wait_until
 from harness.admin import TIMEOUT_MS
 from harness.connection import LATEST
-from tests.migration.mixed_cluster import creation
+from harness.mixed_cluster import creation
 
 OFFSETS_TOPIC = "__consumer_offsets"
 

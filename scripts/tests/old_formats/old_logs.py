@@ -4,8 +4,8 @@ import functools
 import itertools
 import struct
 
+from harness.message_sets import CODECS, LOG_APPEND_TIME, message, now_ms, nullable, replace_log, wrapper
 from tests.old_formats.broker_client import OFFSETS_TOPIC, BrokerClient, Record
-from tests.old_formats.message_sets import CODECS, LOG_APPEND_TIME, message, now_ms, nullable, replace_log, wrapper
 
 DAY_MS = 86_400_000
 NOW = now_ms()

@@ -6,7 +6,7 @@ import struct
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from harness import MIB
-from tests.old_formats.message_sets import CODECS, LOG_APPEND_TIME, framed, message, wrapper
+from harness.message_sets import CODECS, LOG_APPEND_TIME, framed, message, wrapper
 
 ZSTD = 4
 

@@ -7,11 +7,11 @@ import releases
 from harness import BROKER, CONTROLLER, MIB, KafkaNode, wait_until
 from harness.admin import TIMEOUT_MS
 from harness.connection import HOST
+from harness.message_sets import message, now_ms, wrapper
+from harness.mixed_cluster import JVM_TIMEOUT, MixedCluster, internal_replicas
 from harness.segments import log_of
 from process import Process
-from tests.migration.mixed_cluster import JVM_TIMEOUT, MixedCluster, internal_replicas
 from tests.old_formats.broker_client import OFFSETS_TOPIC, BrokerClient
-from tests.old_formats.message_sets import message, now_ms, wrapper
 
 RELEASE = "3.9"
 MAGIC_POSITION = 16

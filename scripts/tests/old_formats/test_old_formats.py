@@ -12,9 +12,9 @@ from kafka import KafkaProducer
 
 from harness import BROKER, KIB, MIB, TIMEOUT, KafkaNode, produce_request, wait_until
 from harness.connection import EARLIEST
-from tests.migration.mixed_cluster import MixedCluster, internal_replicas
+from harness.message_sets import CODECS, FIRST_SEGMENT, message, now_ms
+from harness.mixed_cluster import MixedCluster, internal_replicas
 from tests.old_formats.broker_client import OFFSETS_TOPIC, BrokerClient, Record
-from tests.old_formats.message_sets import CODECS, FIRST_SEGMENT, message, now_ms
 from tests.old_formats.old_logs import CORRUPT_VALUE, NOW, STARTS_INSIDE, install_old_logs, old_logs
 from tests.old_formats.produced_sets import invalid_sets, valid_sets
 

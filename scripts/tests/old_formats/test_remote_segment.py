@@ -2,9 +2,9 @@
 
 import error_lines
 from harness import error_codes, fetch_request, wait_until
+from harness.message_sets import message, now_ms
+from harness.tiering import EARLIEST_LOCAL, PLUGIN, SETTINGS, offset
 from tests.old_formats.broker_client import BrokerClient
-from tests.old_formats.message_sets import message, now_ms
-from tests.tiers.tiers import EARLIEST_LOCAL, PLUGIN, SETTINGS, offset
 
 KAFKA_STORAGE_ERROR = 56
 

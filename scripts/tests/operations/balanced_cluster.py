@@ -8,8 +8,8 @@ import time
 import paths
 from harness import Background, json_rows, millrace, wait_until
 from harness.admin import TIMEOUT_MS, Admin
+from harness.ledger import Ledger
 from process import Process
-from tests.tiers.ledger import Ledger
 
 LEADER_RATE = "leader.replication.throttled.rate"
 FOLLOWER_RATE = "follower.replication.throttled.rate"

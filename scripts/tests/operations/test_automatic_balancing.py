@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from harness import BROKER, COMBINED, Node, VerifiedLoad, millrace, wait_until
+from harness import BROKER, COMBINED, Node, VerifiedLoad, lifecycle, millrace, wait_until
+from harness.ledger import VALUE_BYTES
 from logins import PLAIN, Login
 from tests.operations.balanced_cluster import (
     BALANCE,
@@ -21,8 +22,6 @@ from tests.operations.balanced_cluster import (
     output,
     rows,
 )
-from tests.operations.health_cluster import start_without_catching_up
-from tests.tiers.ledger import VALUE_BYTES
 
 PREFIX = "millrace.auto.balance"
 SASL = "SASL_PLAINTEXT"
@@ -93,13 +92,13 @@ def fill_new_broker(cluster):
     wait_for_log(cluster.nodes, f"automatic balancing: broker {restarting.id} is not available")
     assert not moving(cluster)
     assert assignments(cluster) == before
-    start_without_catching_up(restarting)
+    lifecycle.start(restarting)
     wait_for_log(cluster.nodes, "automatic balancing in progress")
 
     controller = active_controller(cluster)
     controller.kill()
     wait_for_log([node for node in cluster.nodes if node is not controller], "found new brokers")
-    start_without_catching_up(controller)
+    lifecycle.start(controller)
     assert moving(cluster)
     assert not is_logged(cluster.nodes, "automatic balancing completed")
     configure(cluster, "throttle.bytes.per.second=50MiB")

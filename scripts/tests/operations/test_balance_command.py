@@ -5,7 +5,8 @@ import os
 
 import pytest
 
-from harness import BROKER, KafkaNode, Node, VerifiedLoad, record_batch, wait_until
+from harness import BROKER, KafkaNode, Node, VerifiedLoad, lifecycle, record_batch, wait_until
+from harness.ledger import VALUE_BYTES
 from tests.operations.balanced_cluster import (
     BALANCE,
     FOLLOWER_RATE,
@@ -28,8 +29,6 @@ from tests.operations.balanced_cluster import (
     throttles,
     watching_replicas,
 )
-from tests.operations.health_cluster import start_without_catching_up
-from tests.tiers.ledger import VALUE_BYTES
 
 LEADER_REPLICAS = "leader.replication.throttled.replicas"
 FOLLOWER_REPLICAS = "follower.replication.throttled.replicas"
@@ -111,7 +110,7 @@ def balance_with_kills(cluster):
             victim.kill()
             command.skip_output()
             command.wait_for("progress", lambda row: row["partitions_moving"], f"it continues without the {role}")
-            start_without_catching_up(victim)
+            lifecycle.start(victim)
         assert "is not available" in command.log.read_text()
     assert moving(cluster), "the command was not killed halfway"
     assert throttles(cluster)["4", FOLLOWER_RATE].lstrip("0") == "65536"
@@ -172,7 +171,7 @@ def check_move_without_source(cluster):
         backoff=POLL_SECONDS,
     )
     assert {value for (_, name), value in throttles(cluster).items() if name == FOLLOWER_RATE} == {"01024"}
-    start_without_catching_up(source)
+    lifecycle.start(source)
     output(cluster, f"{add_replica} --execute")
     ledger.verify()
 

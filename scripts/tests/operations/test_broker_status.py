@@ -6,21 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import Node, wait_until
+from harness.health import FAILED, HEALTHY, UNHEALTHY, probe, run_status, status, wait_for_problems, wait_for_status
 from tests.operations.health_cluster import (
     BACKLOG_BYTES,
-    FAILED,
-    HEALTHY,
     SLOW_RATE,
-    UNHEALTHY,
-    probe,
     produce_backlog,
-    run_status,
     start,
-    status,
     throttle,
     wait_for_missing_voter,
-    wait_for_problems,
-    wait_for_status,
 )
 
 

@@ -32,7 +32,7 @@ from harness import (
 )
 from harness.admin import TRANSACTION
 from harness.commands import millrace
-from tests.replication.clusters import SURVIVES_FILE_LIMIT
+from harness.node import SURVIVES_FILE_LIMIT
 
 HEALTHY, UNHEALTHY = 0, 3
 STORAGE_ERROR = 56

@@ -5,17 +5,8 @@ import shutil
 import pytest
 
 from harness import Admin, KafkaNode, Node, error_codes, wait_until
-from tests.operations.health_cluster import (
-    SLOW_RATE,
-    UNHEALTHY,
-    probe,
-    run_status,
-    start,
-    status,
-    throttle,
-    wait_for_missing_voter,
-    wait_for_status,
-)
+from harness.health import UNHEALTHY, probe, run_status, status, wait_for_status
+from tests.operations.health_cluster import SLOW_RATE, start, throttle, wait_for_missing_voter
 
 REQUEST_TIMED_OUT = 7
 AUTO_JOIN = "controller.quorum.auto.join.enable"

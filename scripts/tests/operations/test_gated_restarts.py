@@ -13,7 +13,8 @@ import pytest
 
 from harness import Admin, Background, Node, VerifiedLoad, error_codes, millrace, wait_until
 from harness.admin import TOPIC_RESOURCE
-from tests.operations.health_cluster import probe, start, throttle, wait_for_status
+from harness.health import probe, wait_for_status
+from tests.operations.health_cluster import start, throttle
 
 TOPIC = "load"
 PARTITIONS, REPLICAS, MIN_ISR = 6, 3, 2

@@ -12,9 +12,9 @@ from confluent_kafka import Producer
 import paths
 from certificates import Authority
 from harness import TIMEOUT, Node, messages, millrace, run, wait_until
+from harness.health import probe
 from harness.metrics import LABEL, SAMPLE, Metrics
-from tests.operations.health_cluster import probe
-from tests.share_groups.queues import Queue
+from harness.share_queue import Queue
 
 PROMTOOL = paths.SYSTEMS / "unpacked/usr/bin/promtool"
 ALERTS, DASHBOARD = paths.ROOT / "deploy/alerts.yaml", paths.ROOT / "deploy/dashboard.json"

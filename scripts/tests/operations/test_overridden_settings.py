@@ -4,8 +4,8 @@ import re
 import shlex
 
 from harness import millrace
+from harness.health import wait_for_overridden_settings
 from logins import SECRET_MARK
-from tests.operations.health_cluster import wait_for_overridden_settings
 
 PASSWORD = "listener.name.plaintext.ssl.key.password"
 

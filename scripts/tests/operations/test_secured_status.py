@@ -7,8 +7,8 @@ import pytest
 from certificates import Authority
 from harness import Connection, Node, acls, error_codes, messages, wait_until
 from harness.acls import CLUSTER_NAME, Acl, Operation, ResourceType
+from harness.health import FAILED, HEALTHY, run_status, status
 from logins import PLAIN, Login
-from tests.operations.health_cluster import FAILED, HEALTHY, run_status, status
 
 ADMIN = Login.of("admin")
 SASL = "SASL_PLAINTEXT"

@@ -5,9 +5,8 @@ import shlex
 
 import error_lines
 import paths
-from harness import TIMEOUT, network, run
+from harness import TIMEOUT, manual, network, run
 from node_check import CheckedProcess
-from tests.manual import sections
 from tests.packaging import containers
 
 INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
@@ -65,7 +64,7 @@ class Unit(CheckedProcess):
 
     def blocks(self, page, heading):
         """The indented blocks of a section of the installed manual."""
-        return sections.blocks(heading, page, self.root / "usr/share/doc/millrace")
+        return manual.blocks(heading, page, self.root / "usr/share/doc/millrace")
 
     def follow_section(self, heading, page="recovery.md", **variables):
         [block] = self.blocks(page, heading)

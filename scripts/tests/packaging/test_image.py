@@ -16,7 +16,7 @@ from tests.packaging import containers
 from tests.packaging.containers import Service
 from tests.packaging.version import VERSION_LINES
 
-CONFIGURATIONS = paths.SCRIPTS / "tests/manual/configurations"
+CONFIGURATIONS = paths.SCRIPTS / "harness/configurations"
 MACHINES = list(range(1, 7))
 
 

@@ -10,7 +10,7 @@ import pytest
 from harness import Connection, millrace, network, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
 from harness.node import CLUSTER_ID
-from tests.replication.clusters import BOOTSTRAP_SERVERS, VOTERS
+from harness.topologies import BOOTSTRAP_SERVERS, VOTERS
 
 METADATA_TOPIC_ID = uuid.UUID(int=1)
 OTHER_MACHINE = 2

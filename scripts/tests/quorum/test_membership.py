@@ -12,11 +12,13 @@ import paths
 from harness import KafkaNode, Node, VerifiedLoad, kcat, millrace, wait_until
 from harness.admin import PREFERRED
 from harness.cluster import NO_INITIAL_CONTROLLERS
+from harness.kcat import numbers
+from harness.lifecycle import start, stop
 from harness.node import CLUSTER_ID
+from harness.quorum import METADATA_LOG, describe_quorum, voter_ids
 from harness.segments import log_of
 from pausing import pause
 from tests.quorum.cluster_status import POLL_SECONDS, broker_rows, running_brokers, wait_for_full_isrs
-from tests.replication.clusters import METADATA_LOG, describe_quorum, numbers, start, stop, voter_ids
 
 # Kafka's tools would take a random id that begins with a hyphen for an option.
 DIRECTORY_IDS = {1: "JEXY6aqzQY-32P5TStzaFg", 2: "MvDxzVmcRsaTz33bUuRU6A", 3: "07R5amHmR32VDA6jHkGbTA"}

@@ -7,8 +7,8 @@ import subprocess
 
 import paths
 from harness import TIMEOUT, KafkaNode, VerifiedLoad, wait_until
+from harness.lifecycle import start, stop
 from tests.quorum.cluster_status import wait_for_full_isrs
-from tests.replication.clusters import start, stop
 
 PARTITIONS = 3
 # A closed loop would fill the clients' queues on a slow machine, until records expire in them.

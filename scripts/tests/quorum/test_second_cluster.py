@@ -8,17 +8,11 @@ import pytest
 
 from harness import BROKER, COMBINED, kcat, millrace, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
+from harness.kcat import numbers
+from harness.lifecycle import start, stop
 from harness.node import CLUSTER_ID
-from tests.replication.clusters import (
-    BOOTSTRAP_SERVERS,
-    ONE_REPLICA,
-    VOTERS,
-    numbers,
-    start,
-    stop,
-    voter_ids,
-    wait_for_log,
-)
+from harness.quorum import voter_ids
+from harness.topologies import BOOTSTRAP_SERVERS, ONE_REPLICA, VOTERS
 
 SHARDS = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
 UNLISTED = "does not list all voters"
@@ -103,7 +97,7 @@ def test_nodes_whose_files_lack_voters_return_to_their_cluster_with_new_disks(cl
         join(node, first)
     cluster.admin.create_topic("orders", assignment=[[3]])
     kcat.produce(third, "orders", RECORDS)
-    wait_for_log(first, f"{UNLISTED}.*{second.controller_address},{third.controller_address}")
+    first.wait_for_log(f"{UNLISTED}.*{second.controller_address},{third.controller_address}")
 
     lose_disk(second)
     assert_does_not_start(second, "is not formatted")

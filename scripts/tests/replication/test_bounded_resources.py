@@ -4,15 +4,10 @@ import contextlib
 import time
 
 from harness import BROKER, MIB, TIMEOUT, Connection, error_codes, fetch_request, record_batch, wait_until
-from tests.replication.clusters import (
-    KEEP_IN_ISR,
-    MIN_ISR_2,
-    call_until_accepted,
-    configure,
-    delete_records_request,
-    start,
-    start_brokers,
-)
+from harness.admin import call_until_accepted
+from harness.lifecycle import start
+from harness.messages import delete_records_request
+from harness.topologies import KEEP_IN_ISR, MIN_ISR_2, configure, start_brokers
 
 TOPIC, PARTITIONS = "t", range(4)
 REQUEST_TIMEOUT_MS = 30_000

@@ -3,16 +3,10 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import MIB, Admin, error_codes, kcat, wait_until
-from tests.replication.clusters import (
-    KEEP_IN_ISR,
-    SMALL_BATCHES,
-    delete_records_request,
-    kilobytes,
-    numbers,
-    start,
-    start_brokers,
-    stop,
-)
+from harness.kcat import SMALL_BATCHES, kilobytes, numbers
+from harness.lifecycle import start, stop
+from harness.messages import delete_records_request
+from harness.topologies import KEEP_IN_ISR, start_brokers
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, TOPIC_ALREADY_EXISTS = 3, 6, 36

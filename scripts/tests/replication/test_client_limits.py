@@ -7,7 +7,8 @@ import pytest
 from harness import TIMEOUT, Admin, messages, wait_until
 from harness.admin import BROKER_RESOURCE, config_changes
 from harness.connection import HOST, Connection
-from tests.replication.clusters import add_broker, spawn_controller, start, start_brokers, stop
+from harness.lifecycle import start, stop
+from harness.topologies import add_broker, spawn_controller, start_brokers
 
 PARTITIONS = 8
 # For a response that must not come.

@@ -10,7 +10,8 @@ import types
 import pytest
 
 from harness import MIB, wait_until
-from tests.replication.clusters import MIN_ISR_2, start
+from harness.lifecycle import start
+from harness.topologies import MIN_ISR_2
 from tests.replication.three_replicas import ROTATIONS, SETTINGS, add_nodes, stop_and_compare
 from traffic import KINDS, Traffic
 

@@ -5,21 +5,18 @@ import shutil
 import error_lines
 from harness import Admin, kcat, wait_until
 from harness.connection import HOST
+from harness.kcat import numbers
+from harness.lifecycle import assert_exits, start, stop
+from harness.partition_state import NO_LEADER, leader_id
 from harness.tcp_proxy import proxy
-from tests.replication.clusters import (
+from harness.topologies import (
     CONTROLLER_ID,
     MIN_ISR_2,
-    NO_LEADER,
     VOTERS,
     add_broker,
-    assert_exits,
-    leader_id,
-    numbers,
     spawn_controller,
-    start,
     start_brokers,
     start_combined_nodes,
-    stop,
 )
 
 HEARTBEATS = {"broker.heartbeat.interval.ms": 200}

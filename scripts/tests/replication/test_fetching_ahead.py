@@ -16,7 +16,9 @@ from harness import (
     wait_until,
 )
 from harness.connection import PRODUCE_VERSION
-from tests.replication.clusters import KEEP_IN_ISR, replica_sizes, wait_for_stalls
+from harness.log_directories import replica_sizes
+from harness.partition_state import wait_for_stalls
+from harness.topologies import KEEP_IN_ISR
 from tests.replication.three_replicas import SETTINGS
 
 TOPIC = "t"

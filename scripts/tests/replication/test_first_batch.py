@@ -3,8 +3,9 @@
 import pytest
 
 from harness import MIB, error_codes, record_batch, wait_until
-from harness.admin import TRANSACTION
-from tests.replication.clusters import ONE_REPLICA, call_until_accepted, delete_records_request
+from harness.admin import TRANSACTION, call_until_accepted
+from harness.messages import delete_records_request
+from harness.topologies import ONE_REPLICA
 
 NONE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 3, 10, 45
 PARTITIONS = 4

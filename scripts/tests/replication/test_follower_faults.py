@@ -8,20 +8,13 @@ import pytest
 
 import error_lines
 from harness import BROKER, GIB, TIMEOUT, Admin, Connection, Disk, Limits, error_codes, kcat, run
+from harness.kcat import LEADER_ACK
+from harness.lifecycle import start, stop
+from harness.log_directories import replica_sizes
+from harness.node import SURVIVES_FILE_LIMIT
+from harness.partition_state import wait_for_stalls
+from harness.topologies import add_broker, configure, spawn_controller, start_brokers
 from skips import Skipped, mount_namespace
-from tests.replication.clusters import (
-    LEADER_ACK,
-    SURVIVES_FILE_LIMIT,
-    add_broker,
-    configure,
-    replica_sizes,
-    spawn_controller,
-    start,
-    start_brokers,
-    stop,
-    wait_for_log,
-    wait_for_stalls,
-)
 
 TOPIC_AUTHORIZATION_FAILED = 29
 CLUSTER_RESOURCE, LITERAL, ALL_OPERATIONS, ALLOW = 4, 3, 2, 3
@@ -91,14 +84,14 @@ def test_a_follower_that_cannot_reach_its_leader_is_reported_until_it_can(cluste
     start(one, two)
     cluster.admin.create_topic("t", assignment=[[1, 2]])
     wait_for_stalls(two, "replication", 1)
-    (warning,) = wait_for_log(two, "stalled:")
+    (warning,) = two.wait_for_log("stalled:")
     for part in ("partition=t-0", "peer=1", f"cannot connect to {closed_address}"):
         assert part in warning
-    wait_for_log(one, "ISR shrank partition=t-0 from=1,2 to=1")
+    one.wait_for_log("ISR shrank partition=t-0 from=1,2 to=1")
     stop(one)
     del one.settings["advertised.listeners"]
     start(one)
-    wait_for_log(one, "ISR expanded partition=t-0 from=1 to=1,2")
+    one.wait_for_log("ISR expanded partition=t-0 from=1 to=1,2")
     wait_for_stalls(two, "replication", 0)
 
 
@@ -147,7 +140,7 @@ def test_a_follower_with_a_failed_disk_and_no_backoff_does_not_spin_in_its_shard
     two.expect_errors(*error_lines.FAILED_DISK)
     resource.prlimit(two.pid, resource.RLIMIT_FSIZE, (0, 0))
     kcat.produce(one, "t", ["after"], *LEADER_ACK)
-    wait_for_log(two, "storage fenced")
+    two.wait_for_log("storage fenced")
     assert Admin([two]).checked_call("ApiVersions", 0, {})["api_keys"]
 
 

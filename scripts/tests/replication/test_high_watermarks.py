@@ -2,7 +2,10 @@
 
 from harness import TIMEOUT, Admin, kcat, wait_until
 from harness.admin import UNCLEAN
-from tests.replication.clusters import LEADER_ACK, MIN_ISR_2, numbers, start, start_brokers, stop, wait_for_checkpoint
+from harness.kcat import LEADER_ACK, numbers
+from harness.lifecycle import start, stop
+from harness.partition_state import wait_for_checkpoint
+from harness.topologies import MIN_ISR_2, start_brokers
 
 CHECKPOINT_INTERVAL = "replica.high.watermark.checkpoint.interval.ms"
 

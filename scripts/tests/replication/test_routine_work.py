@@ -20,9 +20,11 @@ from harness import (
     record_batch,
     wait_until,
 )
+from harness.admin import call_until_accepted
 from harness.connection import PRODUCE_VERSION
-from tests.operations.log_directories import directories_of, move
-from tests.replication.clusters import KEEP_IN_ISR, ONE_REPLICA, call_until_accepted, start, stop
+from harness.lifecycle import start, stop
+from harness.log_directories import directories_of, move
+from harness.topologies import KEEP_IN_ISR, ONE_REPLICA
 
 ACKS = (0, 1, -1)
 IN_FLIGHT = 4

@@ -10,7 +10,8 @@ import time
 import pytest
 
 from harness import MIB, TIMEOUT, Admin
-from tests.replication.clusters import MIN_ISR_2, start_brokers, stop
+from harness.lifecycle import stop
+from harness.topologies import MIN_ISR_2, start_brokers
 
 TOPIC, BROKERS = "saturated", 3
 ROTATIONS = [[1, 2, 3], [2, 3, 1], [3, 1, 2]]

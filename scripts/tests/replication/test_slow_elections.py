@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from harness import BROKER, TIMEOUT, KafkaNode, Limits, SlowVolume, wait_until
+from harness.earlier_releases import binary_of
 from tests.replication.three_replicas import BROKER_IDS, ROTATIONS, SETTINGS, stop_and_compare
-from tests.upgrade.old_releases import binary_of
 
 TOPIC = "t"
 # The producers are idempotent, and have up to five requests in flight.

@@ -8,15 +8,12 @@ import pytest
 
 import paths
 from harness import Admin, kcat, run, wait_until
+from harness.kcat import LEADER_ACK
+from harness.lifecycle import start, wait_until_unfenced
+from harness.log_directories import replica_sizes
+from harness.partition_state import wait_until_leaderless
 from harness.segments import wait_for_segment
-from tests.replication.clusters import (
-    LEADER_ACK,
-    MIN_ISR_2,
-    replica_sizes,
-    start,
-    wait_until_leaderless,
-    wait_until_unfenced,
-)
+from harness.topologies import MIN_ISR_2
 from tests.replication.three_replicas import BROKER_IDS, ROTATIONS, SETTINGS, add_nodes, stop_and_compare
 
 RECORDS = 5000

@@ -3,16 +3,10 @@
 import time
 
 from harness import MIB, Admin, fetch_request, kcat, wait_until
-from tests.replication.clusters import (
-    SMALL_BATCHES,
-    add_broker,
-    kilobytes,
-    replica_sizes,
-    spawn_controller,
-    start,
-    start_brokers,
-    stop,
-)
+from harness.kcat import SMALL_BATCHES, kilobytes
+from harness.lifecycle import start, stop
+from harness.log_directories import replica_sizes
+from harness.topologies import add_broker, spawn_controller, start_brokers
 
 LEADER_RATE, LEADER_REPLICAS = "leader.replication.throttled.rate", "leader.replication.throttled.replicas"
 

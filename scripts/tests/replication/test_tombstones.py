@@ -7,8 +7,10 @@ from confluent_kafka import Producer
 
 from harness import TIMEOUT, Admin, kcat, produce_request, record_batch, wait_until
 from harness.connection import PRODUCE_VERSION
+from harness.lifecycle import start, stop
+from harness.partition_state import wait_for_checkpoint, wait_for_stalls
 from harness.segments import stop_and_compare
-from tests.replication.clusters import start, start_brokers, stop, wait_for_checkpoint, wait_for_stalls
+from harness.topologies import start_brokers
 
 FREQUENT_CHECKPOINTS = {"replica.high.watermark.checkpoint.interval.ms": 100}
 EAGER_CLEANER = FREQUENT_CHECKPOINTS | {"log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0}

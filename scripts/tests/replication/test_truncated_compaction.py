@@ -4,7 +4,7 @@ import os
 
 from harness import KIB, record_batch, wait_until
 from harness.topic_settings import EAGER, SINGLE_BATCHES
-from tests.replication.clusters import KEEP_IN_ISR, start_brokers
+from harness.topologies import KEEP_IN_ISR, start_brokers
 
 RATE = "log.cleaner.io.max.bytes.per.second"
 

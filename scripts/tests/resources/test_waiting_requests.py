@@ -20,12 +20,12 @@ from harness import (
     record_batch,
     wait_until,
 )
-from harness.admin import TRANSACTION
+from harness.admin import TRANSACTION, call_until_accepted
 from harness.connection import API_KEYS, MESSAGES, PRODUCE_VERSION
+from harness.message_sets import message, wrapper
 from harness.raw_load import request_frame
 from harness.records import TRANSACTIONAL, encode_records, framed_batch
-from tests.old_formats.message_sets import message, wrapper
-from tests.replication.clusters import KEEP_IN_ISR, ONE_REPLICA, call_until_accepted
+from harness.topologies import KEEP_IN_ISR, ONE_REPLICA
 from tests.resources.test_request_memory import request_memory
 
 GZIP = 1

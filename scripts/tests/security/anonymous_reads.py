@@ -4,9 +4,9 @@ import dataclasses
 import json
 from pathlib import Path
 
-from harness import MIB, error_codes, http_client, messages, wait_until
+from harness import MIB, error_codes, messages, wait_until
 from harness.connection import FETCH_VERSION
-from tests.security.probes import REFUSALS
+from harness.probes import REFUSALS
 
 TOPIC, MARK = "salaries", "confidential-7f3a"
 METADATA, SNAPSHOT_BYTES = "__cluster_metadata", "metadata.log.max.record.bytes.between.snapshots"
@@ -72,12 +72,6 @@ def plant(node, connect, start):
     directory = node.data / f"{METADATA}-0"
     end, epoch = max(directory.glob("*.checkpoint")).stem.split("-")
     return Planted(directory, int(end), int(epoch))
-
-
-def console_shows_record(http_address, topic=TOPIC):
-    search = {"topic": topic, "from": "start", "text": "", "live": False}
-    response = http_client.request(http_address, "/api", {"call": {"messages": search}})
-    return response.status == 200 and bool(json.loads(response.body)["records"])
 
 
 def _create_topic(admin, name):

@@ -1,8 +1,8 @@
 """Authentication with OAUTHBEARER."""
 
 from harness import error_codes
+from harness.probes import SASL_AUTHENTICATION_FAILED, is_served
 from logins import OAUTHBEARER, Login
-from tests.security.probes import SASL_AUTHENTICATION_FAILED, is_served
 
 
 def accepts(cluster, token):

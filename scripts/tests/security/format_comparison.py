@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 from harness import Connection
 from harness.connection import HOST
+from harness.probes import REFUSALS, unverified_tls
 from logins import Login
-from tests.security.probes import REFUSALS, unverified_tls
 
 TESTED = "TESTED"
 WRONG, ONLY_MILLRACE, ONLY_KAFKA = "wrong", "only by Millrace", "only by Kafka"

@@ -13,9 +13,10 @@ from harness.acls import (
     ResourceType,
 )
 from harness.admin import TOPIC_RESOURCE
+from harness.probes import is_served
 from harness.secured_cluster import ADMIN, ALICE, BOB
 from logins import SCRAM_256, Login
-from tests.security.probes import is_served, wait_for_group, wait_for_log
+from tests.security.waits import wait_for_group, wait_for_log
 
 TOPIC_AND_GROUP = (ResourceType.TOPIC, ResourceType.GROUP)
 # The APIs that one generic request fits, with their versions.

@@ -10,9 +10,9 @@ import time
 import web_tokens
 from certificates import Authority
 from harness import TIMEOUT, wait_until
+from harness.startup import starts
 from logins import OAUTHBEARER, Login
 from tests.security.bearer_tokens import accepts
-from tests.security.startup import starts
 from web_tokens import AUDIENCE, Issuer, encoded, key_set, unsigned
 
 REFRESH_SECONDS = 60  # keys are fetched at most so often
@@ -136,3 +136,15 @@ def test_keys_come_only_from_a_trusted_https_server(secured_cluster, directory):
     with key_server(secured_cluster, node, Authority(directory / "foreign", "Foreign CA")) as requests:
         assert not (starts(node) and accepts(secured_cluster, token))
         assert not requests
+
+
+def test_audience_and_issuer_may_stay_unverified(secured_cluster):
+    settings = {
+        "sasl.oauthbearer.expected.audience": None,
+        "sasl.oauthbearer.expected.issuer": None,
+        "sasl.oauthbearer.allow.unverified.audience": True,
+        "sasl.oauthbearer.allow.unverified.issuer": True,
+    }
+    [node] = secured_cluster.start(settings=settings)
+    assert accepts(secured_cluster, secured_cluster.issuer.token("alice", aud="others", iss="others"))
+    assert not node.log_lines("is not set: tokens")

@@ -14,11 +14,12 @@ import paths
 from harness import TIMEOUT, Connection, run
 from harness.connection import API_KEYS, HOST
 from harness.frames import framed
+from harness.probes import is_admitted, unverified_tls
+from harness.startup import starts
 from skips import Skipped, mount_namespace
 from tests.security import chain_cases, constraint_cases
 from tests.security.chain_builder import in_pem, issue
-from tests.security.probes import is_admitted, unverified_tls, wait_for_log
-from tests.security.startup import starts
+from tests.security.waits import wait_for_log
 
 UNSUPPORTED_VERSION = 35
 # Java rejects some chains with an unchecked exception, after which its client retries until the timeout.

@@ -10,11 +10,10 @@ from pathlib import Path
 import pytest
 
 from certificates import PASSWORD
-from harness import KIB, MIB, http_client, json_rows, messages, millrace, wait_until
+from harness import KIB, MIB, hostile_data, http_client, json_rows, messages, millrace, wait_until
+from harness.hostile_data import assigned, batch, embedded, record
 from harness.secured_cluster import ADMIN, SETTINGS
-from tests.security import hostile_data
-from tests.security.hostile_data import assigned, batch, embedded, record
-from tests.security.probes import wait_for_group, wait_for_log
+from tests.security.waits import wait_for_group, wait_for_log
 
 pytestmark = pytest.mark.usefixtures("millrace_only")
 

@@ -15,10 +15,10 @@ from harness.acls import (
     Operation,
     ResourceType,
 )
+from harness.probes import REFUSALS, is_admitted
 from harness.secured_cluster import BOB
+from harness.secured_tools import read
 from logins import SCRAM_256, Login
-from tests.security.probes import REFUSALS, is_admitted
-from tests.security.with_tools import read
 
 SAM = Login.of("sam", SCRAM_256)
 TOPIC, PARTITIONS, RECORDS_PER_TRANSACTION = "shop", 3, 30

@@ -6,10 +6,10 @@ import time
 
 from harness import TIMEOUT, messages, wait_until
 from harness.connection import API_KEYS, INT32
+from harness.probes import is_admitted, is_served
 from harness.secured_cluster import ADMIN
 from logins import PLAIN
 from tests.security.frames import client_hello, request_frame
-from tests.security.probes import is_admitted, is_served
 
 CONNECTIONS_OF_EACH_KIND = 500
 ANNOUNCED_BYTES = 500_000

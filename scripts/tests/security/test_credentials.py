@@ -8,11 +8,12 @@ import error_lines
 from certificates import PASSWORD
 from harness import SecuredCluster, error_codes, run, wait_until
 from harness.acls import CLUSTER_AUTHORIZATION_FAILED
+from harness.probes import SASL_AUTHENTICATION_FAILED, is_admitted, is_served, unverified_tls
 from harness.secured_cluster import ALICE, BOB, NODE
+from harness.startup import starts
 from logins import PLAIN, SCRAM_256, SCRAM_512, SECRET_MARK, Login, Scram
-from tests.security.probes import SASL_AUTHENTICATION_FAILED, is_admitted, is_served, unverified_tls, wait_for_log
-from tests.security.startup import starts
 from tests.security.stores import SAMPLES
+from tests.security.waits import wait_for_log
 
 FREQUENT_RELOADS = {"millrace.tls.files.check.interval.ms": 100}
 

@@ -11,10 +11,10 @@ import pytest
 import paths
 from harness import KafkaNode
 from harness.connection import HOST
+from harness.startup import add_standalone, minimal_settings, starts
 from tests.security import jaas_cases, key_cases, store_cases
 from tests.security.format_cases import Files
 from tests.security.format_comparison import TESTED, Result, check, listener_settings, principals, refusal
-from tests.security.startup import add_standalone, minimal_settings, starts
 
 # The names become part of paths in the log, so they must not contain any of SETTING_NAMES.
 GENERATORS = {

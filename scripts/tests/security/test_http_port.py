@@ -15,12 +15,13 @@ from harness import TIMEOUT, Connection, acls, error_codes, run, wait_until
 from harness.acls import ALLOW, DENY, Acl, Operation, ResourceType
 from harness.connection import HOST, INT32
 from harness.frames import framed
+from harness.http_port import FORBIDDEN, OK, UNAUTHORIZED, expect, request, topics
+from harness.probes import is_admitted
 from harness.secured_cluster import ADMIN, ALICE, BOB
+from harness.startup import add_standalone, minimal_settings, starts
 from logins import PLAIN, Login
 from tests.security.frames import read_response, request_frame
-from tests.security.http_port import FORBIDDEN, OK, UNAUTHORIZED, expect, request, topics
-from tests.security.probes import is_admitted, wait_for_log
-from tests.security.startup import add_standalone, minimal_settings, starts
+from tests.security.waits import wait_for_log
 
 pytestmark = pytest.mark.usefixtures("millrace_only")
 

@@ -11,10 +11,10 @@ from certificates import Authority
 from harness import Connection, acls, error_codes, messages, wait_until
 from harness.acls import Acl, Operation, ResourceType
 from harness.connection import HOST
+from harness.probes import SASL_AUTHENTICATION_FAILED, is_admitted, is_served
 from harness.secured_cluster import ADMIN, BOB
 from logins import OAUTHBEARER, PLAIN, SCRAM_256, Login
 from tests.security.frames import read_response, request_frame
-from tests.security.probes import SASL_AUTHENTICATION_FAILED, is_admitted, is_served
 
 # The subject of a certificate, and its principal.
 SUBJECTS = {

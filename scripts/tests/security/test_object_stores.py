@@ -12,9 +12,9 @@ import pytest
 import error_lines
 from harness import MIB, TIMEOUT, error_codes, messages, wait_until
 from harness.connection import HOST
+from harness.mock_bucket import Bucket
+from harness.startup import add_standalone, starts
 from logins import OAUTHBEARER, Login
-from tests.security.mock_bucket import Bucket
-from tests.security.startup import add_standalone, starts
 from web_tokens import VALIDATOR
 
 pytestmark = pytest.mark.usefixtures("millrace_only")

@@ -14,11 +14,13 @@ import paths
 from certificates import Authority
 from harness import BROKER, CONTROLLER, Connection, acls, error_codes, http_client, run
 from harness.acls import Acl, Operation, ResourceType
+from harness.http_port import console_shows_record
 from harness.node import CLUSTER_ID
+from harness.probes import REFUSALS
+from harness.startup import minimal_settings, starts
 from logins import SCRAM_256, Login
 from tests.security import anonymous_reads
-from tests.security.probes import REFUSALS, wait_for_log
-from tests.security.startup import minimal_settings, starts
+from tests.security.waits import wait_for_log
 
 pytestmark = pytest.mark.usefixtures("millrace_only")
 
@@ -174,7 +176,7 @@ def check_listeners(node, configuration, ports, planted, tls):
 def check_console(node, configuration):
     """Returns what was covered."""
     covered, mode = set(), configuration.settings["millrace.console"]
-    if anonymous_reads.console_shows_record(node.http_address):
+    if console_shows_record(node.http_address, anonymous_reads.TOPIC):
         assert configuration.has_open_client_listener() and mode != "off", configuration
         covered.add(CONSOLE_READS)
     if console_creates_topic(node):

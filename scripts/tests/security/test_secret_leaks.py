@@ -9,9 +9,9 @@ import pytest
 from certificates import PASSWORD
 from harness import messages, millrace, wait_until
 from harness.admin import BROKER_RESOURCE
+from harness.probes import is_admitted
 from harness.secured_cluster import ALICE, NODE, TOKEN_KEY
 from logins import MECHANISMS, OAUTHBEARER, SCRAM_256, SECRET_MARK, Login
-from tests.security.probes import is_admitted
 
 pytestmark = pytest.mark.usefixtures("millrace_only")
 

@@ -1,8 +1,8 @@
 """Settings that would make a broker less secure than they suggest stop the startup, and the error names them."""
 
 from harness.secured_cluster import NODE
+from harness.startup import starts
 from logins import SECRET_MARK
-from tests.security.startup import starts
 
 JAAS = "listener.name.sasl.plain.sasl.jaas.config"
 VOTERS = "controller.quorum.voters"

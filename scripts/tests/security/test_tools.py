@@ -8,10 +8,10 @@ from confluent_kafka.admin import AdminClient
 
 from harness import TIMEOUT, SecuredCluster, acls, wait_until
 from harness.acls import Acl, Operation, ResourceType
+from harness.probes import is_admitted, is_served
 from harness.secured_cluster import ADMIN, ALICE, BOB, BRIEF_SECONDS
+from harness.secured_tools import TOOL_BACKOFF_SECONDS, Tools, metric, read
 from logins import SCRAM_512, Login
-from tests.security.probes import is_admitted, is_served
-from tests.security.with_tools import TOOL_BACKOFF_SECONDS, Tools, metric, read
 
 RECORDS_PER_SECOND = 10
 

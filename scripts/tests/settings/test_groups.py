@@ -1,11 +1,13 @@
 """The settings of the group coordinator whose effect needs a running broker."""
 
-from harness import KIB, MIB, error_codes, wait_until
+from harness import KIB, MIB, error_codes, messages, wait_until
 
 OFFSETS_TOPIC = "__consumer_offsets"
-UNSUPPORTED_VERSION = 35
+UNSUPPORTED_VERSION, INVALID_CONFIG, INVALID_REQUEST = 35, 40, 42
 METADATA_BYTES = 4 * KIB
 PARTITIONS = 16
+GROUP_RESOURCE = 32
+MONTH_MS = 30 * 86_400_000
 
 
 def test_the_offsets_topic_is_created_as_configured(cluster):
@@ -61,3 +63,22 @@ def test_only_the_enabled_rebalance_protocols_are_served(cluster):
     node.settings[setting] = "classic,consumer"
     node.restart()
     wait_until(lambda: not any(errors()), "the consumer protocol is served")
+
+
+def test_dynamic_broker_and_group_configs_are_validated(cluster):
+    cluster.start(settings={"group.streams.assignors": "sticky"})
+
+    def errors(request):
+        return error_codes(cluster.admin.call("IncrementalAlterConfigs", 1, request))
+
+    def group_errors(name, value):
+        return cluster.admin.alter_errors(GROUP_RESOURCE, "g", {name: value})
+
+    assert errors(messages.alter_broker_config("log.remote.copy.lag.ms", MONTH_MS)) == {INVALID_REQUEST}
+    assert not errors(messages.alter_broker_config("log.remote.copy.lag.ms", 1000))
+    assert not group_errors("streams.assignor.name", "sticky")
+    assert not group_errors("streams.rack.aware.assignment.tags", "zone")
+    assert not group_errors("streams.num.warmup.replicas", "1")
+    assert not group_errors("consumer.assignor.offload.enable", "false")
+    assert group_errors("streams.assignor.name", "com.example.Assignor") == {INVALID_CONFIG}
+    assert group_errors("streams.num.warmup.replicas", "21") == {INVALID_CONFIG}

@@ -5,12 +5,16 @@ import re
 
 import pytest
 
-from harness import record_batch
+from harness import error_codes, produce_request, record_batch, wait_until
+from harness.admin import TOPIC_RESOURCE
 from harness.records import COMPRESSION, FRAME, HEADER
 from harness.topic_settings import HOUR, MINUTE, Topic, aged, alter_topic, from_each_source, gzipped, now_ms, sized
+from values import batch
 
-MESSAGE_TOO_LARGE, INVALID_TIMESTAMP, INVALID_RECORD = 10, 32, 87
+MESSAGE_TOO_LARGE, INVALID_TIMESTAMP, INVALID_CONFIG, INVALID_RECORD = 10, 32, 40, 87
 CODECS = {"zstd": 4, "uncompressed": 0, "producer": 1, "lz4": 3, "snappy": 2, "gzip": 1}
+UNCOMPRESSED, GZIP = 0, 1
+RECORD_OVERHEAD = 10  # with its key
 
 
 def test_max_message_bytes(cluster):
@@ -89,3 +93,21 @@ def test_compressed_batch_validation(cluster):
     for validation, code in (("header", 0), ("full", INVALID_RECORD)):
         alter_topic(cluster, topic, {"millrace.compressed.batch.validation": validation})
         assert topic.produce(unreadable)["error_code"] == code
+
+
+def test_the_limit_of_a_decompressed_record_is_exact(cluster):
+    limit, admin = "max.decompressed.message.bytes", cluster.admin
+    cluster.start(settings={limit: 2000})
+    admin.create_topic("t")
+
+    def produce_errors(value_bytes, codec=GZIP):
+        records = batch([bytes(100), bytes(value_bytes)], codec=codec)
+        return error_codes(admin.call("Produce", 9, produce_request("t", {0: records})))
+
+    assert not produce_errors(2000 - RECORD_OVERHEAD)
+    assert produce_errors(2001 - RECORD_OVERHEAD) == {INVALID_RECORD}
+    assert not produce_errors(5000, UNCOMPRESSED)
+    assert admin.alter_errors(TOPIC_RESOURCE, "t", {limit: 0}) == {INVALID_CONFIG}
+    admin.alter_topic("t", {limit: 500_000})
+    wait_until(lambda: not produce_errors(400_000), "the topic's limit applies")
+    assert produce_errors(600_000) == {INVALID_RECORD}

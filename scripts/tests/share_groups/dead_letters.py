@@ -10,7 +10,7 @@ from kafka.record.memory_records import MemoryRecords
 from harness import GIB, MIB, Admin, error_codes, fetch_request, wait_until
 from harness.connection import FETCH_VERSION
 from harness.records import MAGIC
-from tests.share_groups.queues import DELIVERY_LIMIT, Queue
+from harness.share_queue import DELIVERY_LIMIT, Queue
 
 GAP, ACCEPT, RELEASE, REJECT = range(4)
 NETWORK_EXCEPTION = 13

@@ -4,7 +4,7 @@ import json
 import re
 
 from harness import wait_until
-from tests.share_groups.share_clients import ACCEPT, REJECT, RELEASE, Client, Consumer
+from harness.share_clients import ACCEPT, REJECT, RELEASE, Client, Consumer
 
 SHARE_GROUP_COMMAND = "consumer.group.ShareGroupCommand"
 AVAILABLE, ACKNOWLEDGED, ARCHIVED = 0, 2, 4

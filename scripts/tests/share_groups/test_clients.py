@@ -10,9 +10,9 @@ import pytest
 from confluent_kafka import Producer
 
 from harness import TIMEOUT, wait_until
+from harness.share_clients import ACCEPT, COMMANDS, REJECT, RELEASE, RENEW, Client, Consumer
+from harness.share_queue import DELIVERY_LIMIT, LOCK_DURATION, QUICK, Queue
 from tests.share_groups import share_tools
-from tests.share_groups.queues import DELIVERY_LIMIT, LOCK_DURATION, QUICK, Queue
-from tests.share_groups.share_clients import ACCEPT, COMMANDS, REJECT, RELEASE, RENEW, Client, Consumer
 from tool_runner import fresh
 
 INVALID_RECORD_STATE = 121

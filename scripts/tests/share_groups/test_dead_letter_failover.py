@@ -8,10 +8,11 @@ import pytest
 
 from error_lines import DROPPED_DEAD_LETTERS
 from harness import BROKER, Background, KafkaNode, Node, acls, wait_until
+from harness.share_clients import Client, Consumer
+from harness.share_queue import QUICK
 from logins import Login
+from tests.share_groups.cluster_state import MIN_ISR_2, wait_for_full_isrs
 from tests.share_groups.dead_letters import ACCEPT, REJECT, DeadLetterQueue, Member, batch_of, numbered, read
-from tests.share_groups.queues import MIN_ISR_2, QUICK, wait_for_full_isrs
-from tests.share_groups.share_clients import Client, Consumer
 
 OUTAGE_RECORDS = 10
 BROKER_USER = Login.of("broker")

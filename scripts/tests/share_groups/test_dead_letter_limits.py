@@ -6,8 +6,9 @@ from error_lines import DROPPED_DEAD_LETTERS
 from harness import MIB, Node, batches, wait_until
 from harness.admin import TIMEOUT_MS, TOPIC_RESOURCE
 from harness.records import COMPRESSION
+from harness.share_queue import QUICK
+from tests.share_groups.cluster_state import configs_of
 from tests.share_groups.dead_letters import ACCEPT, ENABLED, NO_COPY, REJECT, DeadLetterQueue, Member, numbered, read
-from tests.share_groups.queues import QUICK, configs_of
 
 GZIP = 1
 EARLIEST_LOCAL = -4

@@ -7,6 +7,8 @@ import pytest
 from error_lines import DROPPED_DEAD_LETTERS
 from harness import KafkaNode, Node, wait_until
 from harness.admin import BROKER_RESOURCE, TIMEOUT_MS, TOPIC_RESOURCE
+from harness.share_queue import DELIVERY_LIMIT, GROUP_RESOURCE, LOCK_DURATION, QUICK
+from tests.share_groups.cluster_state import configs_of
 from tests.share_groups.dead_letters import (
     ACCEPT,
     COPY,
@@ -21,7 +23,6 @@ from tests.share_groups.dead_letters import (
     Member,
     numbered,
 )
-from tests.share_groups.queues import DELIVERY_LIMIT, GROUP_RESOURCE, LOCK_DURATION, QUICK, configs_of
 
 INVALID_CONFIG = 40
 CODECS = range(5)

@@ -10,16 +10,10 @@ import time
 import pytest
 
 from harness import run, wait_until
-from tests.share_groups.queues import (
-    DELIVERY_LIMIT,
-    LOCK_DURATION,
-    MIN_ISR_2,
-    QUICK,
-    Queue,
-    all_partitions,
-    wait_for_full_isrs,
-)
-from tests.share_groups.workers import PROGRAM, Workers
+from harness.share_clients import QUEUE_PROGRAM
+from harness.share_queue import DELIVERY_LIMIT, LOCK_DURATION, QUICK, Queue
+from tests.share_groups.cluster_state import MIN_ISR_2, all_partitions, wait_for_full_isrs
+from tests.share_groups.workers import Workers
 
 SEED = int(os.environ.get("TEST_SEED", "1"))
 PARTITIONS, CONSUMERS = 4, 20
@@ -83,4 +77,4 @@ def test_deliveries_stay_correct_through_kills(cluster, brokers, rounds):
         workers.stop_producer()
         queue.wait_until_done()
         workers.check_alive()
-    run(PROGRAM, "check", "-lock", f"{LOCK_MS - TIMER_RESOLUTION_MS}ms", data=history.read_text())
+    run(QUEUE_PROGRAM, "check", "-lock", f"{LOCK_MS - TIMER_RESOLUTION_MS}ms", data=history.read_text())

@@ -7,10 +7,8 @@ import subprocess
 import threading
 import time
 
-import paths
 from harness import TIMEOUT, wait_until
-
-PROGRAM = paths.GO_BIN / "queue"
+from harness.share_clients import QUEUE_PROGRAM
 
 
 class Workers:
@@ -72,7 +70,7 @@ class Workers:
         return self._spawn("work", "-member", f"member-{number}")
 
     def _spawn(self, *arguments):
-        return subprocess.Popen([PROGRAM, *arguments, *self._options], stdin=subprocess.PIPE, stdout=self._events)
+        return subprocess.Popen([QUEUE_PROGRAM, *arguments, *self._options], stdin=subprocess.PIPE, stdout=self._events)
 
     def _write_history(self, reading_end, history):
         with open(reading_end) as lines, history.open("w") as file:

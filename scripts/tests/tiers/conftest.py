@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.tiers.tiers import PLUGIN_CLASS_PATH, Store
+from harness.object_store import Store
+from harness.tiering import PLUGIN_CLASS_PATH
 
 
 @pytest.fixture

@@ -10,10 +10,10 @@ import pytest
 import error_lines
 from harness import KIB, MIB, TIMEOUT, batches, error_codes, fetch_request, messages, wait_until
 from harness.connection import FETCH_VERSION
+from harness.mock_bucket import Bucket
+from harness.share_queue import Queue
+from harness.tiering import EARLIEST_LOCAL
 from harness.topic_settings import EAGER, SINGLE_BATCHES, Topic, alter_brokers, sized
-from tests.security.mock_bucket import Bucket
-from tests.share_groups.queues import Queue
-from tests.tiers.tiers import EARLIEST_LOCAL
 
 pytestmark = pytest.mark.parametrize("shards", [1, 4])
 

@@ -9,8 +9,9 @@ from confluent_kafka import TopicPartition
 
 import paths
 from harness import TIMEOUT, KafkaNode, run, wait_until
-from tests.tiers.ledger import FIRST_TIME, VALUE_BYTES, Ledger, value_of
-from tests.tiers.tiers import EARLIEST_LOCAL, SECRET, SETTINGS, TIERED, offset, wait_until_tiered
+from harness.ledger import FIRST_TIME, VALUE_BYTES, Ledger, value_of
+from harness.object_store import SECRET
+from harness.tiering import EARLIEST_LOCAL, SETTINGS, TIERED, offset, wait_until_tiered
 
 pytestmark = pytest.mark.needs("minio")
 

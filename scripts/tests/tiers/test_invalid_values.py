@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from harness import MIB, millrace, wait_until
-from tests.tiers.tiers import SETTINGS, TIERED
+from harness.tiering import SETTINGS, TIERED
 
 pytestmark = pytest.mark.isolated
 

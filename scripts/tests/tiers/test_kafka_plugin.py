@@ -8,8 +8,9 @@ import pytest
 
 import paths
 from harness import BROKER, MIB, KafkaNode, Node
-from tests.tiers.ledger import FIRST_TIME, Ledger
-from tests.tiers.tiers import PLUGIN, PLUGIN_CLASS_PATH, SETTINGS, TIERED, move, offset, wait_until_tiered
+from harness.ledger import FIRST_TIME, Ledger
+from harness.tiering import PLUGIN, PLUGIN_CLASS_PATH, SETTINGS, TIERED, offset, wait_until_tiered
+from tests.tiers.topics import move
 
 # The plugin does not load in Apache Kafka 4.4, which has moved the class ByteBufferInputStream.
 RELEASE = "4.3"

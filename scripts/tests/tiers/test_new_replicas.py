@@ -3,8 +3,9 @@
 import pytest
 
 from harness import BROKER, Admin, wait_until
-from tests.tiers.ledger import TRANSACTION_RECORDS, Ledger
-from tests.tiers.tiers import EARLIEST_LOCAL, TIERED, move, offset, wait_until_tiered
+from harness.ledger import TRANSACTION_RECORDS, Ledger
+from harness.tiering import EARLIEST_LOCAL, TIERED, offset, wait_until_tiered
+from tests.tiers.topics import move
 
 pytestmark = pytest.mark.needs("minio")
 

@@ -8,9 +8,9 @@ import pytest
 import error_lines
 import paths
 from harness import KafkaNode, error_codes, messages, millrace, run, wait_until
+from harness.ledger import Ledger
+from harness.tiering import EARLIEST_LOCAL, LATEST_TIERED, SETTINGS, TIERED, offset, wait_until_tiered
 from pausing import pause
-from tests.tiers.ledger import Ledger
-from tests.tiers.tiers import EARLIEST_LOCAL, LATEST_TIERED, SETTINGS, TIERED, offset, wait_until_tiered
 
 STORAGE_ERROR = 56
 RECORDS = 600

@@ -15,8 +15,8 @@ import pytest
 import error_lines
 from harness import BROKER, Background, batches, wait_until
 from harness.connection import EARLIEST
-from tests.tiers.ledger import VALUE_BYTES, Ledger
-from tests.tiers.tiers import LOCAL_RECORDS_MAX, TIERED, offset, wait_until_tiered
+from harness.ledger import VALUE_BYTES, Ledger
+from harness.tiering import LOCAL_RECORDS_MAX, TIERED, offset, wait_until_tiered
 
 METADATA = "__remote_log_metadata"
 COPY_STARTED, COPY_FINISHED, DELETE_FINISHED = 0, 1, 3

@@ -7,17 +7,9 @@ import pytest
 from harness import error_codes, messages, wait_until
 from harness.admin import TIMEOUT_MS, TOPIC_RESOURCE
 from harness.connection import EARLIEST
-from tests.tiers.ledger import VALUE_BYTES, Ledger
-from tests.tiers.tiers import (
-    EARLIEST_LOCAL,
-    EARLIEST_PENDING,
-    LATEST_TIERED,
-    TIERED,
-    alter,
-    create,
-    offset,
-    wait_until_tiered,
-)
+from harness.ledger import VALUE_BYTES, Ledger
+from harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, TIERED, offset, wait_until_tiered
+from tests.tiers.topics import alter, create
 
 pytestmark = pytest.mark.needs("minio")
 

@@ -3,8 +3,6 @@
 import dataclasses
 from pathlib import Path
 
-import paths
-
 ARCHIVE_DIRECTORY = Path(__file__).parent / "archives"
 # In every archive: records in PLAIN, of which GROUP has consumed half, and a committed transaction in TRANSACTIONAL.
 PLAIN, TRANSACTIONAL, GROUP = "plain", "transactional", "readers"
@@ -12,11 +10,6 @@ PLAIN_VALUES = [f"value {number}" for number in range(1000)]
 TRANSACTIONAL_VALUES = [str(number) for number in range(10)]
 HALF = len(PLAIN_VALUES) // 2
 TOPIC_CONFIGS = {"retention.ms": "-1"}
-
-
-def binary_of(commit):
-    """Where `scripts/install-old-release COMMIT` puts it."""
-    return paths.CACHE / "old-release" / commit / "millrace"
 
 
 @dataclasses.dataclass(frozen=True)

@@ -4,8 +4,9 @@ import re
 
 import pytest
 
-from harness import BROKER, kcat, millrace, run, wait_until
+from harness import BROKER, Node, kcat, millrace, run, wait_until
 from harness.admin import TOPIC_RESOURCE
+from harness.log_directories import move
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import (
     ARCHIVE_DIRECTORY,
@@ -76,3 +77,17 @@ def test_every_format_that_this_build_knows_has_an_archive(cluster):
     [newest] = re.findall(r"this version reads up to (\d+)", refusal.stderr)
     assert {archive.format for archive in ARCHIVES} == set(range(1, int(newest) + 1))
     assert set(ARCHIVE_DIRECTORY.iterdir()) == {archive.file for archive in ARCHIVES}
+
+
+def test_a_directory_of_format_1_gets_a_second_one_and_a_partition_moves_there(cluster):
+    archive = ARCHIVE_DIRECTORY / "format-1-standalone.tar.xz"
+    run("tar", "--extract", "--no-same-owner", "--file", archive, "--directory", cluster.directory)
+    old, new = cluster.directory / "data", cluster.directory / "new"
+    node = cluster.add(node_type=Node)
+    cluster.start(settings={"log.dirs": f"{new},{old}", "cluster.id": None, "millrace.journal.bytes": None})
+    move(node, "plain", new)
+    assert kcat.consume(node, "plain") == [f"value {number}" for number in range(1000)]
+    assert node.stop()[0] == 0
+    for log_dir in (old, new):
+        assert "format: 3" in (log_dir / "format.version").read_text()
+        millrace("log", "verify", log_dir)

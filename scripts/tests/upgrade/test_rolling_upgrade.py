@@ -6,8 +6,8 @@ import pytest
 
 import paths
 from harness import BROKER, COMBINED, Background, VerifiedLoad, segments, wait_until
+from harness.earlier_releases import binary_of
 from tests.upgrade.group import Member
-from tests.upgrade.old_releases import binary_of
 
 pytestmark = [pytest.mark.release, pytest.mark.needs("old-release", "last-release", "release-1.1")]
 

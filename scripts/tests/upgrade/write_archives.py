@@ -10,6 +10,7 @@ from confluent_kafka import Producer
 import paths
 from harness import TIMEOUT, kcat, wait_until
 from harness.commands import run_script
+from harness.earlier_releases import binary_of
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import (
     ARCHIVES,
@@ -20,7 +21,6 @@ from tests.upgrade.old_releases import (
     TOPIC_CONFIGS,
     TRANSACTIONAL,
     TRANSACTIONAL_VALUES,
-    binary_of,
     format_text,
 )
 

@@ -1,4 +1,4 @@
-// sharing is franz-go's share consumers, steered as shares/share_clients.py tells: `sharing BOOTSTRAP`.
+// sharing is franz-go's share consumers, steered as harness/share_clients.py tells: `sharing BOOTSTRAP`.
 package main
 
 import (
