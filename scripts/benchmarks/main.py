@@ -109,7 +109,9 @@ def measure_rows(name: str, options: list[str]) -> None:
 def measure_feature(name: str, options: list[str]) -> None:
     build()
     runner = paths.SCRIPTS / "tests/run"
-    os.execl(runner, runner, "-s", Path(__file__).with_name(FEATURES[name]), *options)
+    release_build = {"TEST_BINARY": str(paths.MILLRACE), "TEST_BENCH": str(paths.BENCH)}
+    file = Path(__file__).with_name(FEATURES[name])
+    os.execve(runner, [runner, "-s", "--long", file, *options], os.environ | release_build)
 
 
 def main() -> None:

@@ -1,4 +1,6 @@
-"""The marker `needs`: a test's components are installed before it starts."""
+"""The marker `needs`: a test's components are installed before it starts.
+
+A test that needs a program from conda-forge belongs to the release check."""
 
 import functools
 import subprocess
@@ -7,6 +9,15 @@ import pytest
 
 import paths
 from skips import SKIPPED_STATUS
+
+# scripts/install gets these from conda-forge, which scripts/test must not depend on.
+FROM_CONDA_FORGE = {"arm64", "helm", "kubernetes", "minio", "old-clients"}
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    needed = {component for marker in item.iter_markers("needs") for component in marker.args}
+    if needed & FROM_CONDA_FORGE:
+        item.add_marker("release")
 
 
 @pytest.hookimpl(tryfirst=True)
