@@ -174,6 +174,25 @@ impl GroupReport {
         })
     }
 
+    /// The partitions without an offset. A group without members may have read any partition of its topics.
+    pub fn uncommitted_count(&self, cluster: &mut Cluster) -> Result<usize> {
+        let partitions = self.partitions.values();
+        let assigned = partitions
+            .filter(|partition| partition.position.is_none())
+            .count();
+        if !self.group.members.is_empty() {
+            return Ok(assigned);
+        }
+        let topics = self.by_topic();
+        cluster.load_topics(topics.keys().copied())?;
+        let others = topics.iter().map(|(name, topic)| {
+            cluster
+                .cached_partition_count(name)
+                .saturating_sub(topic.partitions)
+        });
+        Ok(assigned + others.sum::<usize>())
+    }
+
     pub fn total_lag(&self) -> Option<Lag> {
         Lag::total(self.partitions.values().map(|partition| partition.lag))
     }

@@ -154,7 +154,7 @@ impl View {
 
     pub fn table(self, cluster: &mut Cluster, report: &GroupReport) -> Result<Table> {
         let rows = match self {
-            Self::Summary => vec![summary_row(report, cluster.coordinator(&report.name)?)],
+            Self::Summary => vec![summary_row(cluster, report)?],
             Self::Members => member_rows(report)?,
             Self::Topics => topic_rows(report),
         };
@@ -162,25 +162,23 @@ impl View {
     }
 }
 
-fn summary_row(report: &GroupReport, coordinator: i32) -> Value {
-    let partitions = || report.partitions.values();
+fn summary_row(cluster: &mut Cluster, report: &GroupReport) -> Result<Value> {
+    let partitions = report.partitions.values();
     let lag = report.total_lag();
-    json!([
+    Ok(json!([
         report.name,
         report.group_type.name(),
         report.group.state,
-        coordinator,
+        cluster.coordinator(&report.name)?,
         report.group.members.len(),
         report.partitions.len(),
-        partitions()
-            .filter(|partition| partition.position.is_none())
-            .count(),
-        partitions()
+        report.uncommitted_count(cluster)?,
+        partitions
             .filter(|partition| partition.lag.is_none())
             .count(),
         records(lag),
         lag.map(|lag| lag.missed)
-    ])
+    ]))
 }
 
 fn member_rows(report: &GroupReport) -> Result<Vec<Value>> {

@@ -1,4 +1,4 @@
-//! Shows what the other brokers know when one cannot be reached. Shell.
+//! Shows the rest of a cluster when a broker cannot be reached, or a topic is deleted meanwhile. Shell.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -7,7 +7,10 @@ use anyhow::{Error, Result, anyhow};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::cluster::error::is_refusal;
+use crate::cluster::error::{UnknownTopic, is_refusal};
+use crate::cluster::probe::PROBE_TIMEOUT;
+
+const LISTINGS_MAX: usize = 20;
 
 /// Tries every broker, and has later requests leave out those that are unreachable. Returns an error for each of them.
 pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
@@ -23,6 +26,8 @@ pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
             failures.push(anyhow!("the result lacks what broker {id} knows: {reason}"));
         }
     }
+    // A broker that has been fenced is no longer listed, but the cache may still name it as a leader.
+    cluster.forget_leaders_and_coordinators();
     Ok(failures)
 }
 
@@ -47,14 +52,14 @@ pub fn from_reachable_brokers<T: Into<Value>>(
     Ok(value)
 }
 
-/// Runs `read` once. If that fails, retries it without the unreachable brokers, and adds those to `failures`.
+/// Runs `read` once. If that fails or takes as long as a probe may, retries it without the unreachable brokers, and adds those to `failures`.
 pub fn despite_unreachable_brokers<T>(
     cluster: &mut Cluster,
     failures: &mut Vec<Error>,
     read: impl Fn(&mut Cluster) -> Result<T>,
 ) -> Result<T> {
     let retry_timeout = mem::take(&mut cluster.retry_timeout);
-    let first = read(cluster);
+    let first = cluster.within(PROBE_TIMEOUT, &read);
     cluster.retry_timeout = retry_timeout;
     if first.as_ref().err().is_none_or(is_refusal) {
         return first;
@@ -63,4 +68,18 @@ pub fn despite_unreachable_brokers<T>(
     let result = read(cluster)?;
     failures.extend(unreachable);
     Ok(result)
+}
+
+/// Runs `list_and_read` again if a topic was deleted between its two steps.
+pub fn despite_deleted_topics<T>(
+    cluster: &mut Cluster,
+    list_and_read: impl Fn(&mut Cluster) -> Result<T>,
+) -> Result<T> {
+    for _ in 1..LISTINGS_MAX {
+        match list_and_read(cluster) {
+            Err(error) if error.is::<UnknownTopic>() => {}
+            result => return result,
+        }
+    }
+    list_and_read(cluster)
 }

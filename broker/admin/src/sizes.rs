@@ -54,6 +54,12 @@ pub fn of_partitions(
         }
     }
     for broker in brokers {
+        if cluster.skipped_brokers.contains(&broker) {
+            failures.push(anyhow!(
+                "the replicas on broker {broker} are not counted: it is unreachable"
+            ));
+            continue;
+        }
         let directories = match cluster.log_dirs(broker) {
             Ok(directories) => directories,
             Err(error) if is_refusal(&error) => return Err(error),

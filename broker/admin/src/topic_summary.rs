@@ -82,7 +82,8 @@ pub fn table(cluster: &mut Cluster, names: &[String], has_units: bool) -> Result
     for name in names {
         topics.insert(name.clone(), cluster.topic(name)?);
     }
-    let offsets = LogOffsets::read(cluster, names)?;
+    let names = Vec::from_iter(topics.keys().cloned());
+    let offsets = LogOffsets::read(cluster, &names)?;
     let records = offsets.record_counts();
     let borrowed: Vec<_> = names.iter().map(String::as_str).collect();
     let mut configs = unless_denied(cluster.topic_configs(&borrowed, Some(&CONFIGS)))?;
@@ -102,9 +103,10 @@ pub fn table(cluster: &mut Cluster, names: &[String], has_units: bool) -> Result
     let rows = topics.iter().map(|(name, topic)| {
         let counts = PartitionCounts::of(topic);
         let records = records.get(name.as_str()).copied().flatten();
+        // The replicas of a partition without a reachable leader may be behind.
         let sizes = sizes
             .get(name)
-            .filter(|sizes| sizes.values().all(|size| size.is_counted));
+            .filter(|sizes| records.is_some() && sizes.values().all(|size| size.is_counted));
         let bytes = sizes.map(|partitions| Size::total(partitions).bytes);
         let mut row = vec![
             json!(name),

@@ -63,6 +63,12 @@ pub fn parse_bytes(text: &str) -> Option<i64> {
 
 /// Parses `500ms`, `1.5s`, `7d` or `1h 30m`. A number without a unit is not a duration.
 pub fn parse_duration(text: &str) -> Option<Duration> {
+    // The library would read `1 2d` as 12 days.
+    let mut words = text.split_whitespace().zip(text.split_whitespace().skip(1));
+    let is_digit = |character: char| character.is_ascii_digit();
+    if words.any(|(word, next)| word.ends_with(is_digit) && next.starts_with(is_digit)) {
+        return None;
+    }
     humantime::parse_duration(text.trim()).ok().or_else(|| {
         // The library refuses numbers such as `.5`.
         let (number, unit) = number_and_unit(text)?;
@@ -175,7 +181,7 @@ mod tests {
         }
         assert_eq!(parse_duration("3"), None);
         assert_eq!(parse_seconds("0.25"), Some(Duration::from_millis(250)));
-        for wrong in ["", "-1s", "s", "1x", "1e99d"] {
+        for wrong in ["", "-1s", "s", "1x", "1e99d", "1 2d"] {
             assert_eq!(parse_seconds(wrong), None, "{wrong}");
         }
     }

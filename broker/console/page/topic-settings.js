@@ -25,9 +25,8 @@ function deleteRecordsCard(topic) {
     const plan = await callApi({ "plan-record-deletion": { topic, before, partition: numberOrNull(partition) } });
     // Only the records of the preview are deleted, although `end` or an age may mean more by now.
     const apply = async () => {
-      for (const [, index, , newStart, deleted] of plan.rows) {
-        if (deleted) await callApi({ change: { "delete-records": { topic, partition: index, before: String(newStart) } } });
-      }
+      const newStarts = plan.rows.map((/** @type {unknown[]} */ [, index, , newStart]) => [index, newStart]);
+      await callApi({ change: { "delete-records": { topic, new_starts: newStarts } } });
       navigate(address(["topic", topic, "Partitions"]));
     };
     preview.replaceChildren(plainTable(plan), form([], { "Delete records": apply }, "dangerous"));

@@ -8,11 +8,12 @@ use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
 use admin::cluster::error::BrokerError;
 use admin::cluster::limits::MemoryLimit;
+use admin::cluster::offsets::Offsets;
 use admin::cluster::record_deletion::DeletionPlan;
 use admin::partial::from_reachable_brokers;
 use admin::records::producer::Producer;
 use admin::{consumers, group_views, sizes, topic_summary, views};
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use client::{ConnectionError, Credentials};
 use config::units::plain_value;
 use hyper::StatusCode;
@@ -131,7 +132,11 @@ enum Change {
         partition: Option<u32>,
     },
     Reset(Reset),
-    DeleteRecords(RecordDeletion),
+    /// The partition indexes and new log start offsets of a preview.
+    DeleteRecords {
+        topic: Name,
+        new_starts: Vec<(i32, u64)>,
+    },
 }
 
 #[derive(Deserialize)]
@@ -312,7 +317,7 @@ impl RecordDeletion {
 }
 
 impl Reset {
-    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<admin::cluster::offsets::Offsets> {
+    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<Offsets> {
         let topic = self.topic.as_ref().map(|topic| topic.0.clone());
         cluster.plan_reset(&self.group.0, topic.as_slice(), self.to.parse()?)
     }
@@ -331,10 +336,22 @@ impl Change {
                 let value = value.map(|value| plain_value(&name.0, &value.0));
                 cluster.alter_configs(Kind::Topic, &topic.0, [(name.0, value)])
             }
-            Self::DeleteRecords(deletion) => {
-                let mut plan = deletion.plan(cluster)?;
-                let failures = cluster.apply_record_deletion(&mut plan);
-                failures.into_iter().next().map_or(Ok(()), Err)
+            Self::DeleteRecords { topic, new_starts } => {
+                let count = cluster.topic(&topic.0)?.partitions.len();
+                ensure!(
+                    new_starts.len() <= count,
+                    "the topic has only {count} partitions"
+                );
+                let mut offsets = Offsets::new();
+                for (index, offset) in new_starts {
+                    offsets.insert((topic.0.clone(), index), offset.try_into()?);
+                }
+                let mut results = cluster.delete_records(offsets).into_iter();
+                results.try_for_each(|((_, index), result)| {
+                    result
+                        .map(drop)
+                        .with_context(|| format!("partition {index}"))
+                })
             }
             Self::Reset(reset) => {
                 let plan = reset.plan(cluster)?;

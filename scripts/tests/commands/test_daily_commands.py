@@ -69,6 +69,7 @@ def test_a_partition_without_a_commit_lags_by_all_of_its_records(cluster, protoc
         assert member["assignment"].endswith(" refunds:0")
         assert "Members: 1. Total lag: 30." in shell.on_terminal("group describe billing")
         assert metric(cluster, "kafka_consumergroup_lag_sum", "billing") == 30
+    wait_until(lambda: summary(shell, "billing", "members", "uncommitted") == (0, 2), "the group is empty")
     shell.fails("group describe billing other", "several groups")
     assert len(json_lines(shell.fails("group describe billing other --summary --json", "no consumer group"))) == 1
     assert shell.rows("group list 'other.*'") == []
@@ -87,6 +88,7 @@ def test_deleted_and_offline_records_are_not_counted_silently(cluster):
     shell.fails("topic delete-records compacted --before end", "cleanup.policy")
     commit(cluster, "ahead", "orders", {0: 5000})
     assert summary(shell, "ahead", "lag", "unknown") == (None, 1)
+    assert metric(cluster, "millrace_consumergroup_unknown_lag_partitions", "ahead") == 1
     shell.run("topic delete-records orders --before -10 --execute")
 
     def records_in_top():
@@ -105,6 +107,51 @@ def test_deleted_and_offline_records_are_not_counted_silently(cluster):
     (topic,) = shell.rows("topic describe orders --summary")
     assert (topic["offline"], topic["records"], topic["size"], records_in_top()) == (1, None, None, None)
     assert metric(cluster, "millrace_consumergroup_unknown_lag_partitions", "billing") == 1
+
+
+def test_a_shift_skips_only_so_many_records(cluster):
+    shell = start(cluster)
+    fill(shell, "orders", [100, 100, 100])
+    commit(cluster, "billing", "orders", {0: 10, 1: 10})
+    shell.run("topic delete-records orders -p 1 -p 1 --before 50 --execute")
+    assert shell.column("group reset billing --to +1", "offset") == [11, 51]
+    shell.fails("group reset billing --topic orders --to +1 --execute", "no committed offset in orders-2")
+    assert shell.column("group describe billing", "committed") == [10, 10]
+    assert b"check its name" in shell.attempt("group reset biling --topic orders --to start", status=0).stderr
+
+
+def test_records_are_deleted_with_one_request_to_each_leader(cluster):
+    shell = start(cluster, 3)
+    fill(shell, "orders", [2] * 9, replicas=3)
+    assert shell.column("topic delete-records orders --before 1 --execute", "deleted") == [1] * 9
+    assert shell.column("topic describe orders orders --summary", "records") == [9]
+    requests = [node.metric("kafka_network_requestmetrics_requests_total", request="DeleteRecords") for node in cluster.nodes]
+    assert requests == [1, 1, 1]
+
+
+def test_a_consumer_of_a_pattern_outlasts_the_deletion_of_a_topic(cluster):
+    shell = start(cluster)
+    fill(shell, "test-a", [1])
+    fill(shell, "test-b", [0])
+    command = shell.command("consume --regex 'test-.*' -n 2")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=shell.environment) as consumer:
+        try:
+            assert read(consumer.stdout.fileno()) == b"test-a-0-0\n"
+            shell.run("topic delete test-a")
+            shell.run("produce test-b", "later\n")
+            assert consumer.communicate(timeout=TIMEOUT)[0] == b"later\n"
+            assert consumer.returncode == 0
+        finally:
+            consumer.kill()
+
+
+def test_the_other_partitions_are_described_while_a_broker_hangs(cluster):
+    shell = start(cluster, 3)
+    fill(shell, "orders", [1, 1, 1])
+    with cluster.node(3).paused():
+        for line in ("topic describe orders", "consume orders --last 3"):
+            rows = json_lines(shell.attempt(f"{line} --json").stdout)
+            assert sum(row.get("end") == 1 or "value" in row for row in rows) == 2
 
 
 def test_the_lag_of_a_share_group_leaves_out_deleted_records(cluster):

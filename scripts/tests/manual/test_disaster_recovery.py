@@ -19,7 +19,7 @@ from tests.manual.test_procedures import start_three_nodes
 PAGE = "disaster-recovery.md"
 TOPIC = "orders"
 RELAXED_TOPIC = "clicks"
-GROUP = "billing"
+GROUP = "connect-billing"  # MirrorMaker's default would exclude it
 PARTITIONS = 3
 RETENTION_MS = "777777777"
 MIRROR_TIMEOUT = 3 * TIMEOUT
@@ -73,6 +73,7 @@ class Sites:
     def reverse(self):
         self.primary, self.standby = self.standby, self.primary
         self.follow("Reverse the direction")
+        self.since = "start"
         wait_for(lambda: not topics(self.standby), "the standby has no topics")
         wait_for(lambda: not committed_offsets(self.standby), "the standby has no committed offsets")
 

@@ -100,7 +100,7 @@ def grow(operator, load):
     load.wait_for_every_partition()
     operator.run(first, replicate)
     [notice] = wait_for_overridden_settings(operator.cluster, 1)
-    assert notice.startswith("min.insync.replicas in the configuration of brokers 1, 2, 3 "), notice
+    assert notice.startswith("the setting min.insync.replicas in the configuration of brokers 1, 2, 3 "), notice
     operator.run(first, finish)
 
 

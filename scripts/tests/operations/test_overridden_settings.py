@@ -22,8 +22,9 @@ def test_an_overridden_setting_is_named_without_its_values_until_its_remedy_is_a
     cluster.admin.alter_broker(PASSWORD, f"{SECRET_MARK}-stored", node.id)
 
     password, retention = wait_for_overridden_settings(cluster, 2)
-    assert password.startswith(f"{PASSWORD} in the configuration of broker 1 ") and SECRET_MARK not in password
-    assert retention.startswith("log.retention.hours in the configuration of broker 1 ")
+    assert password.startswith(f"the setting {PASSWORD} in the configuration of broker 1 ")
+    assert SECRET_MARK not in password
+    assert retention.startswith("the setting log.retention.hours in the configuration of broker 1 ")
     apply_remedy(cluster, password)
     apply_remedy(cluster, retention, "3600000")
     wait_for_overridden_settings(cluster, 0)

@@ -18,6 +18,11 @@ pub struct BrokerError {
 #[error("not authorized to describe topic {0}: use a principal that may describe all topics")]
 pub struct HiddenTopics(pub String);
 
+/// The topic has never existed, or has been deleted since it was listed.
+#[derive(Debug, thiserror::Error)]
+#[error("there is no topic {0:?}")]
+pub struct UnknownTopic(pub String);
+
 /// The address belongs to a controller, or to a listener with another security protocol.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]

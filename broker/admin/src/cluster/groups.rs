@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use host::escape::escaped;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
-use protocol::list_offsets::LATEST;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest,
     FindCoordinatorRequest, ListGroupsRequest, ListedGroup, OffsetCommitRequest,
@@ -378,14 +378,34 @@ impl Cluster {
                 "group '{}' is {state}: only an inactive group's offsets can be reset. Stop its consumers; a killed one remains a member until its session times out",
                 escaped(group)
             );
+        } else if self.share_group(group).is_ok() {
+            bail!(
+                "group '{}' is a share group: reset it with kafka-share-groups.sh",
+                escaped(group)
+            );
         }
-        let committed = self.committed(group)?;
-        let topic_partitions = if topics.is_empty() {
+        let mut committed = self.committed(group)?;
+        let mut topic_partitions = if topics.is_empty() {
             committed.keys().cloned().collect()
         } else {
             self.expand_partitions(topics)?
         };
+        topic_partitions.sort_unstable();
+        topic_partitions.dedup();
         self.check_leaders(&topic_partitions)?;
+        if let Position::Shift(0..) = position {
+            // A shift from the end would skip the whole partition, and one from a deleted offset would skip nothing.
+            for (partition, start) in self.offsets_at(&topic_partitions, EARLIEST)? {
+                let Some(offset) = committed.get_mut(&partition) else {
+                    let (topic, index) = partition;
+                    bail!(
+                        "group '{}' has no committed offset in {topic}-{index} to shift. The log starts at offset {start}: reset the group to the offset of the first record that it should read",
+                        escaped(group)
+                    );
+                };
+                *offset = start.max(*offset);
+            }
+        }
         self.resolve_position(&topic_partitions, position, &committed)
     }
 

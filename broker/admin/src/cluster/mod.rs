@@ -191,8 +191,7 @@ impl Cluster {
         loop {
             match attempt(self) {
                 Err(error) if is_retriable(&error) && clock::monotonic() < deadline => {
-                    self.topics.clear();
-                    self.coordinators.clear();
+                    self.forget_leaders_and_coordinators();
                     self.connections
                         .retain(|node, connection| *node == ANY || !connection.needs_new_lookup());
                     self.pause(RETRY_PAUSE);
@@ -200,6 +199,12 @@ impl Cluster {
                 done => return done,
             }
         }
+    }
+
+    /// Later requests look them up again.
+    pub fn forget_leaders_and_coordinators(&mut self) {
+        self.topics.clear();
+        self.coordinators.clear();
     }
 
     pub fn pause(&self, time: Duration) {

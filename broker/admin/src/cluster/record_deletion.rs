@@ -1,10 +1,10 @@
 //! Deletes the oldest records of partitions. Shell.
 
-use std::collections::BTreeMap;
-use std::iter;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use anyhow::{Context as _, Error, Result, bail, ensure};
+use anyhow::{Error, Result, anyhow, bail, ensure};
+use protocol::error_code::ErrorCode;
 use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use runtime::clock;
@@ -16,6 +16,8 @@ use crate::text;
 
 /// The offsets to delete in each partition.
 pub type DeletionPlan = BTreeMap<TopicPartition, Range<i64>>;
+/// The new log start offset of each partition, or why its records were not deleted.
+pub type DeletionResults = BTreeMap<TopicPartition, Result<i64>>;
 
 impl Cluster {
     /// Plans to delete the records before a position, in the partitions with these indexes or else in all.
@@ -39,8 +41,8 @@ impl Cluster {
         let partitions = if indexes.is_empty() {
             self.partitions_of(topic)?
         } else {
-            indexes
-                .iter()
+            BTreeSet::from_iter(indexes)
+                .into_iter()
                 .map(|index| (topic.to_owned(), *index))
                 .collect()
         };
@@ -82,40 +84,84 @@ impl Cluster {
 
     /// Removes the partitions that fail from the plan, and returns their errors.
     pub fn apply_record_deletion(&mut self, plan: &mut DeletionPlan) -> Vec<Error> {
+        let new_starts = plan
+            .iter()
+            .map(|(partition, offsets)| (partition.clone(), offsets.end));
         let mut failures = Vec::new();
-        plan.retain(|partition, offsets| {
-            let deleted = self.delete_records(partition, offsets.end);
-            let failure = deleted
-                .with_context(|| format!("partition {}", partition.1))
-                .err();
-            let is_deleted = failure.is_none();
-            failures.extend(failure);
-            is_deleted
-        });
+        for (partition, result) in self.delete_records(new_starts.collect()) {
+            if let Err(error) = result {
+                plan.remove(&partition);
+                failures.push(error.context(format!("partition {}", partition.1)));
+            }
+        }
         failures
     }
 
-    /// Deletes the records before an offset, and returns the new log start offset.
-    pub fn delete_records(&mut self, partition: &TopicPartition, offset: i64) -> Result<i64> {
-        self.retrying(|cluster| {
-            let entry = DeleteRecordsPartition {
-                partition_index: partition.1,
-                offset,
-            };
-            let requests = cluster.for_leaders(iter::once((partition, entry)), |entries| {
-                DeleteRecordsRequest {
-                    topics: by_topic(entries, |name, partitions| DeleteRecordsTopic {
-                        name,
-                        partitions,
-                    }),
-                    timeout_ms: TIMEOUT_MS,
+    /// Deletes the records before these offsets. A partition that fails does not stop the others.
+    pub fn delete_records(&mut self, mut pending: Offsets) -> DeletionResults {
+        let mut results = DeletionResults::new();
+        let outcome = self.retrying(|cluster| cluster.try_deletions(&mut pending, &mut results));
+        for partition in pending.into_keys() {
+            results.entry(partition).or_insert_with(|| match &outcome {
+                Ok(()) => Err(anyhow!("the response lacks the partition")),
+                Err(error) => Err(anyhow!("{error:#}")),
+            });
+        }
+        results
+    }
+
+    /// Sends one request to each leader, because each waits for the followers' next fetch. The partitions with a retriable
+    /// error remain in `pending`, and one of those errors is returned.
+    fn try_deletions(
+        &mut self,
+        pending: &mut Offsets,
+        results: &mut DeletionResults,
+    ) -> Result<()> {
+        let mut responses = Vec::new();
+        let mut entries = Vec::new();
+        for (partition, offset) in &*pending {
+            match self.partition(partition) {
+                Ok(found) if found.leader_id < 0 => {
+                    responses.push((partition.clone(), ErrorCode::LeaderNotAvailable.code(), -1));
                 }
-            })?;
-            let responses = cluster.call_all(&requests)?.into_iter();
-            let topics = responses.flat_map(|response| response.topics);
-            let mut results = topics.flat_map(|topic| topic.partitions);
-            let result = results.next().context("the response has no partition")?;
-            check(result.error_code).map(|()| result.low_watermark)
-        })
+                Ok(_) => {
+                    let entry = DeleteRecordsPartition {
+                        partition_index: partition.1,
+                        offset: *offset,
+                    };
+                    entries.push((partition, entry));
+                }
+                Err(error) => {
+                    results.insert(partition.clone(), Err(error));
+                }
+            }
+        }
+        let requests = self.for_leaders(entries.into_iter(), |entries| DeleteRecordsRequest {
+            topics: by_topic(entries, |name, partitions| DeleteRecordsTopic {
+                name,
+                partitions,
+            }),
+            timeout_ms: TIMEOUT_MS,
+        })?;
+        for topic in self
+            .call_all(&requests)?
+            .into_iter()
+            .flat_map(|response| response.topics)
+        {
+            responses.extend(topic.partitions.into_iter().map(|result| {
+                let partition = (topic.name.clone(), result.partition_index);
+                (partition, result.error_code, result.low_watermark)
+            }));
+        }
+        let mut outcome = Ok(());
+        for (partition, code, new_start) in responses {
+            if ErrorCode::from_code(code).is_some_and(ErrorCode::is_retriable) {
+                outcome = check(code);
+            } else {
+                pending.remove(&partition);
+            }
+            results.insert(partition, check(code).map(|()| new_start));
+        }
+        outcome
     }
 }

@@ -13,7 +13,7 @@ use protocol::messages::{
     MetadataResponsePartition, MetadataResponseTopic, OngoingPartitionReassignment,
 };
 
-use crate::cluster::error::{check, check_with_message};
+use crate::cluster::error::{UnknownTopic, check, check_with_message};
 use crate::cluster::limits::check_repetition;
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, TopicPartition};
 
@@ -88,7 +88,7 @@ impl Cluster {
         self.topics
             .get(name)
             .cloned()
-            .with_context(|| format!("there is no topic {name:?}"))
+            .ok_or_else(|| UnknownTopic(name.to_owned()).into())
     }
 
     /// Waits until a topic exists, and has it auto-created if the cluster allows that.

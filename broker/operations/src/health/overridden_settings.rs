@@ -38,6 +38,6 @@ fn problem(setting: &OverriddenSetting, brokers: &[i32]) -> Problem {
         ("the broker", format!("{id} --unset {stored_name}"))
     };
     ProblemKind::OverriddenSetting.with(format!(
-        "{name} in the configuration of {noun} {ids} has no effect, because another value is stored for {scope}. Run `millrace config set broker {change}`, or remove the setting from the configuration"
+        "the setting {name} in the configuration of {noun} {ids} has no effect, because another value is stored for {scope}. Run `millrace config set broker {change}`, or remove the setting from the configuration"
     ))
 }

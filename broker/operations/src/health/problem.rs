@@ -51,6 +51,7 @@ pub enum ProblemKind {
     UnknownStatus,
     IdleThrottle,
     OverriddenSetting,
+    TooFewReplicas,
     TwoVoters,
 }
 
@@ -104,6 +105,7 @@ impl ProblemKind {
             Self::UnknownStatus => "unknown_status",
             Self::IdleThrottle => "idle_throttle",
             Self::OverriddenSetting => "overridden_setting",
+            Self::TooFewReplicas => "too_few_replicas",
             Self::TwoVoters => "two_voters",
         }
     }
@@ -137,6 +139,7 @@ impl ProblemKind {
             | Self::UnknownStatus
             | Self::IdleThrottle
             | Self::OverriddenSetting
+            | Self::TooFewReplicas
             | Self::TwoVoters => Severity::Notice,
         };
         Problem {
@@ -164,6 +167,7 @@ pub(super) fn problems(report: &Report, evidence: &Evidence) -> Vec<Problem> {
     problems.extend((evidence.details.iter()).flat_map(|(id, details)| details.problems(*id)));
     problems.extend(addresses::problems(evidence));
     problems.extend(internal_topics::problems(evidence));
+    problems.extend(too_few_replicas_problem(evidence));
     problems.extend(two_voters_problem(controllers));
     problems.extend(idle_throttles(report));
     problems.extend(overridden_settings::problems(evidence));
@@ -231,6 +235,25 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
             (!affected.is_empty())
                 .then(|| kind.with(format!("{text}: {}{remedy}", partitions_of(&affected))))
         })
+}
+
+/// Such a partition accepts writes with the replicas that it has, so nothing else shows that the setting has no effect.
+fn too_few_replicas_problem(evidence: &Evidence) -> Option<Problem> {
+    let mut affected = Vec::new();
+    for topic in evidence.topics.iter().filter(|topic| !topic.image.internal) {
+        let possible = topic.min_isr.unwrap_or(1).min(evidence.brokers.len());
+        let partitions = topic.partitions();
+        let count = partitions
+            .filter(|(_, partition)| partition.replicas.len() < possible)
+            .count();
+        affected.extend((count > 0).then_some((&*topic.image.name, count)));
+    }
+    (!affected.is_empty()).then(|| {
+        ProblemKind::TooFewReplicas.with(format!(
+            "fewer replicas than min.insync.replicas, so that writes are acknowledged with fewer: {}. Add replicas with `millrace cluster replication-factor`",
+            partitions_of(&affected)
+        ))
+    })
 }
 
 fn two_voters_problem(controllers: &[Controller]) -> Option<Problem> {

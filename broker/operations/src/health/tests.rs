@@ -233,6 +233,17 @@ fn the_worst_comes_first_and_internal_topics_last() {
 }
 
 #[test]
+fn a_partition_with_fewer_replicas_than_its_minimum_isr_is_a_notice() {
+    let kinds = |min_isr, replicas: &[i32]| {
+        let partitions = vec![partition(replicas, replicas)];
+        problem_kinds(&cluster(vec![topic("t", min_isr, partitions)]))
+    };
+    assert_eq!(kinds(2, &[1]), [ProblemKind::TooFewReplicas]);
+    assert_eq!(kinds(1, &[1]), []);
+    assert_eq!(kinds(2, &[1, 2]), []);
+}
+
+#[test]
 fn too_few_replicas_are_an_unavoidable_obstacle() {
     let with = |min_isr, partition| cluster(vec![topic("t", min_isr, vec![partition])]);
     assert_eq!(obstacles(&with(2, partition(&[1], &[1])), 1), [true]);
@@ -568,7 +579,10 @@ fn an_overridden_setting_is_one_notice_for_all_its_brokers() {
     let report = Report::new(&evidence);
     assert!(report.is_healthy);
     let message = &report.problems[0].message;
-    assert!(message.starts_with("log.retention.hours in the configuration of brokers 1, 3 "));
+    assert!(
+        message
+            .starts_with("the setting log.retention.hours in the configuration of brokers 1, 3 ")
+    );
     assert!(message.contains(r#"`millrace config set broker "" log.retention.ms=VALUE`"#));
 }
 

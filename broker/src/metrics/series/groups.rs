@@ -69,7 +69,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     by_group(
         "millrace_consumergroup_unknown_lag_partitions",
-        "Partitions of the group whose leader has not reported its offsets. Their lag is missing or too low.",
+        "Partitions of the group whose leader has not reported its offsets, or whose committed offset is beyond the end. Their lag is missing or too low.",
         |progress| progress.unknown_partitions,
     );
 }
@@ -98,8 +98,10 @@ fn progress(scrape: &Scrape<'_>, group: &GroupSummary) -> GroupProgress {
         let leader = scrape.image.partition(id).map(|partition| partition.leader);
         let is_led_here = leader == Some(scrape.settings.node_id) && local.is_some();
         let is_unknown = leader.is_some() && remote.is_none() && !is_led_here;
-        progress.unknown_partitions += i64::from(is_unknown);
-        if let Some(log) = remote.or(local) {
+        let log = remote.or(local);
+        let is_beyond_end = log.as_ref().is_some_and(|log| committed > Some(log.end));
+        progress.unknown_partitions += i64::from(is_unknown || is_beyond_end);
+        if let Some(log) = log {
             let lag = Lag::new(committed, log);
             progress.lags.push((id, lag.records));
             progress.missed = progress.missed.saturating_add(lag.missed);

@@ -184,6 +184,11 @@ impl Action for GroupAction {
                     !plan.is_empty(),
                     "group {group:?} has no offsets: name a --topic"
                 );
+                if cluster.committed(&group)?.is_empty() {
+                    warn(&format!(
+                        "group {group:?} has no committed offsets so far; check its name"
+                    ));
+                }
                 if execute {
                     cluster.commit(&group, None, &plan)?;
                 } else {

@@ -6,7 +6,9 @@ use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
 use admin::cluster::error::BrokerError;
 use admin::cluster::offsets::Position;
-use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
+use admin::partial::{
+    despite_deleted_topics, despite_unreachable_brokers, skip_unreachable_brokers,
+};
 use admin::sizes::{self, Size, Sizes};
 use admin::text::size;
 use admin::topic_summary;
@@ -140,9 +142,17 @@ impl Action for TopicAction {
                 regex,
                 summary: true,
             } => {
-                let topics = selection::topics(cluster, &topics, regex)?;
                 output.failures.extend(skip_unreachable_brokers(cluster)?);
-                output.table(&topic_summary::table(cluster, &topics, !output.is_json)?)
+                let summarize = |cluster: &mut Cluster| {
+                    let topics = selection::topics(cluster, &topics, regex)?;
+                    topic_summary::table(cluster, &topics, !output.is_json)
+                };
+                let table = if regex {
+                    despite_deleted_topics(cluster, summarize)?
+                } else {
+                    summarize(cluster)?
+                };
+                output.table(&table)
             }
             Self::Describe { topics, .. } => {
                 let [topic] = topics.as_slice() else {

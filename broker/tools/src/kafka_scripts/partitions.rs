@@ -210,8 +210,8 @@ impl Script for DeleteRecords {
             "each partition must be listed once, with an offset"
         );
         outln!("Executing records delete operation\nRecords delete operation completed:");
-        for (topic_partition @ (topic, index), offset) in &offsets {
-            match cluster.delete_records(topic_partition, *offset) {
+        for ((topic, index), result) in cluster.delete_records(offsets) {
+            match result {
                 Ok(start) => outln!("partition: {topic}-{index}\tlow_watermark: {start}"),
                 Err(error) => outln!(
                     "partition: {topic}-{index}\terror: {}",

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use admin::cluster::error::UnknownTopic;
 use admin::cluster::offsets::{Offsets, Position};
 use admin::cluster::{Cluster, TopicPartition};
 use admin::records::membership::{Membership, is_rebalance};
@@ -116,7 +117,8 @@ impl Consumer {
         let mut notice_at = self.until.map(|_| last_record_at + ASSIGNMENT_NOTICE_DELAY);
         while self.count_max != Some(self.count) && !interruption.has_arrived() {
             if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
-                self.poll_membership(cluster, listener)?;
+                let polled = self.poll_membership(cluster, listener);
+                self.skip_deleted_topic(polled)?;
                 next_heartbeat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
             }
             let is_unassigned = self.reader.positions.is_empty() && self.offline.is_empty();
@@ -132,11 +134,12 @@ impl Consumer {
                 break;
             }
             let before = self.count;
-            self.reader.poll(cluster, WAIT_MS, &mut |record| {
+            let polled = self.reader.poll(cluster, WAIT_MS, &mut |record| {
                 listener(Event::Record(record))?;
                 self.count += 1;
                 Ok(self.count_max != Some(self.count))
-            })?;
+            });
+            self.skip_deleted_topic(polled.map(drop))?;
             if self.count > before {
                 listener(Event::Fetched)?;
                 last_record_at = clock::monotonic();
@@ -147,6 +150,25 @@ impl Consumer {
                 break;
             }
         }
+        Ok(())
+    }
+
+    /// A consumer of a pattern continues with the other topics when one is deleted.
+    fn skip_deleted_topic(&mut self, polled: Result<()>) -> Result<()> {
+        let Source::Matching(_) = self.source else {
+            return polled;
+        };
+        let Err(error) = polled else {
+            return Ok(());
+        };
+        let UnknownTopic(deleted) = error.downcast()?;
+        errln!("Topic {deleted:?} has been deleted");
+        let remains = |(topic, _): &TopicPartition| *topic != deleted;
+        self.reader
+            .positions
+            .retain(|partition, _| remains(partition));
+        self.reader.ends.retain(|partition, _| remains(partition));
+        self.offline.retain(remains);
         Ok(())
     }
 

@@ -14,7 +14,9 @@ use admin::cluster::configs::Kind;
 use admin::cluster::denial::Access;
 use admin::cluster::error::is_denial;
 use admin::group_views::{self, LAGS_TIME_BRIEF};
-use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
+use admin::partial::{
+    despite_deleted_topics, despite_unreachable_brokers, skip_unreachable_brokers,
+};
 use admin::topic_summary::LogOffsets;
 use admin::views::Table;
 use anyhow::Result;
@@ -115,8 +117,10 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
 }
 
 fn log_offsets(cluster: &mut Cluster) -> Result<LogOffsets> {
-    let names = cluster.names(Kind::Topic)?;
-    LogOffsets::read(cluster, &names)
+    despite_deleted_topics(cluster, |cluster| {
+        let names = cluster.names(Kind::Topic)?;
+        LogOffsets::read(cluster, &names)
+    })
 }
 
 fn busiest_topics(before: &LogOffsets, now: &LogOffsets, elapsed: Duration) -> Result<Table> {
