@@ -10,11 +10,11 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::log::Hole;
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::opening::tail_scan::EndReason;
 use crate::log::reading::batch_rules::{EpochCheck, Misplaced, OffsetOrder};
 use crate::log::reading::scan::{ScanError, SegmentScan, unreadable};
+use crate::log::{Generation, Hole};
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
 use crate::scheduler::DiskScheduler;
 use crate::throttle::Throttle;
@@ -30,8 +30,8 @@ pub struct ScrubJob {
     pub base_offset: i64,
     pub(crate) end_offset: i64,
     pub bytes: u64,
-    /// How many times the log's segments had been replaced when the job was created.
-    pub(crate) swaps: u64,
+    /// The log's generation when the job was created.
+    pub(crate) generation: Generation,
     pub(crate) gaps_below: i64,
     pub(crate) epochs: LeaderEpochs,
 }

@@ -8,6 +8,7 @@ pub mod cleanup;
 mod config;
 pub(crate) mod directory;
 mod directory_access;
+mod file_changes;
 pub mod gap;
 mod high_watermark;
 mod id;
@@ -29,7 +30,6 @@ use std::fmt;
 use std::ops::Range;
 use std::rc::{Rc, Weak};
 
-use async_lock::Semaphore;
 use thiserror::Error;
 
 pub use self::cleanup::expire::RetentionError;
@@ -37,6 +37,7 @@ pub use self::cleanup::start_offset::StartOffsetError;
 pub use self::cleanup::tiered::{Copyable, TierEnd};
 pub use self::cleanup::truncate::TruncateError;
 pub use self::config::LogConfig;
+pub(crate) use self::file_changes::Generation;
 pub use self::id::LogId;
 pub use self::opening::file_copy::{MoveError, Transfer};
 pub use self::opening::handover::ClosedLog;
@@ -59,6 +60,7 @@ pub(crate) use self::writing::disk::SegmentWriter;
 pub use self::writing::disk::is_full;
 
 use self::directory_access::PartitionDir;
+use self::file_changes::FileChanges;
 use self::reading::latest_timestamps::LatestTimestamps;
 pub use self::reading::read_range::ReadRequest;
 use self::reading::shared_file::SharedFile;
@@ -111,19 +113,7 @@ pub struct Log {
     last_read_second: Cell<Option<u64>>,
     /// Notified when a position in `state` moved.
     changed: Event,
-    /// Serializes checkpoints and sealing.
-    maintenance: Semaphore,
-    /// Serializes changes to the partition's offsets and to its set of segments.
-    saving_offsets: Semaphore,
-    /// Segments are being replaced or truncated, so their files must not be opened.
-    swapping: Cell<bool>,
-    /// How many times segments were replaced or truncated.
-    swaps: Cell<u64>,
-    /// Truncations in progress. Meanwhile the log rejects appends and writes no notes to the
-    /// journal.
-    truncating: Cell<usize>,
-    /// How often the log was truncated.
-    truncations: Cell<u64>,
+    file_changes: FileChanges,
     /// The segment files of the log's former shards, which responses in flight may still read.
     inherited_files: RefCell<Vec<std::sync::Weak<SharedFile>>>,
     /// A cache of the segments' timestamps.
@@ -186,12 +176,7 @@ impl Log {
             watchers: Watchers::default(),
             last_read_second: Cell::default(),
             changed: Event::default(),
-            maintenance: Semaphore::new(1),
-            saving_offsets: Semaphore::new(1),
-            swapping: Cell::default(),
-            swaps: Cell::default(),
-            truncating: Cell::default(),
-            truncations: Cell::default(),
+            file_changes: FileChanges::default(),
             inherited_files: RefCell::default(),
             latest_timestamps: RefCell::default(),
             capture: RefCell::default(),

@@ -80,7 +80,7 @@ impl Log {
         if last.end_offset != cleanable.end_offset {
             return Err(CleanError::Superseded);
         }
-        let truncations = self.truncations.get();
+        let truncations = self.truncations_count();
         for segment in &segments {
             // The round would make a loss look like one of its own gaps.
             self.check_segment_files(segment.base_offset).await?;

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::log::Log;
+use crate::log::file_changes::Scope;
 use crate::log::partition_dir::{DirectoryTopic, rename_for_deletion, topic_of};
 use crate::store::Store;
 use runtime::ring::is_shortage;
@@ -37,7 +38,7 @@ impl Log {
         self.begin_deletion();
         self.store.note_deleted();
         self.dir.wait_until_unused().await;
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         if !self.dir.exists() {
             return Ok(());
         }
@@ -73,11 +74,8 @@ impl Log {
             return Ok(());
         }
         // As before a truncation, appends wait and the checkpoint writes no journal note.
-        self.truncating.update(|count| count + 1);
-        let saved = self.checkpoint(&async_lock::Semaphore::new(1)).await;
-        self.truncating.update(|count| count - 1);
-        self.changed.notify();
-        saved
+        let _pause = self.pause_appends();
+        self.checkpoint(&async_lock::Semaphore::new(1)).await
     }
 
     /// Takes the log offline permanently and keeps its files. Nothing is written to them after this
@@ -86,7 +84,7 @@ impl Log {
         self.begin_deletion();
         self.store.note_deleted();
         self.dir.wait_until_unused().await;
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         self.state.borrow_mut().close_files();
     }
 

@@ -15,6 +15,7 @@ use thiserror::Error;
 use crate::log::cleanup::retention::Retention;
 use crate::log::cleanup::retention::{OldSegment, RetentionCheck, RetentionDecision};
 use crate::log::cleanup::start_offset::StartOffsetError;
+use crate::log::file_changes::Scope;
 use crate::log::partition_dir::retire;
 use crate::log::segment::Segment;
 use crate::log::state::State;
@@ -80,10 +81,10 @@ impl Log {
                 .last()
                 .map_or(due, |segment| segment.base_offset);
             if self.store.is_disk_full() && first_unsealed < due {
-                let truncations = self.truncations.get();
+                let truncations = self.truncations_count();
                 self.advance_start_offset(first_unsealed).await?;
                 deleted = self.drop_deleted().await;
-                if self.truncations.get() != truncations {
+                if self.truncations_count() != truncations {
                     return Ok(deleted);
                 }
             }
@@ -116,7 +117,7 @@ impl Log {
 
     /// The offset after the last segment that is no longer kept. `None` if segments are replaced or truncated meanwhile.
     async fn kept_from(&self, retention: Retention, now_ms: i64) -> Result<Option<i64>, ReadError> {
-        let swaps = self.swaps.get();
+        let generation = self.generation();
         let mut check = RetentionCheck::new(
             retention,
             self.size_bytes(),
@@ -144,7 +145,7 @@ impl Log {
             end_offset = Some(segment.end_offset);
         }
         // A segment that was merged into another has no timestamp, and has counted as expired.
-        Ok(end_offset.filter(|_| !self.is_swapped_since(swaps)))
+        Ok(end_offset.filter(|_| !self.is_replaced_since(generation)))
     }
 
     /// The first segment from an offset on.
@@ -233,7 +234,7 @@ impl Log {
     }
 
     pub(in crate::log) async fn seal_rolled(self: &Rc<Self>) -> io::Result<()> {
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         let active = self.state.borrow().active_base();
         self.seal_before(active).await
     }
@@ -241,7 +242,7 @@ impl Log {
     /// Removes the segments before the log start offset from the log. Their files are deleted
     /// later.
     pub(in crate::log) async fn drop_deleted(&self) -> usize {
-        let _saving = self.saving_offsets.acquire().await;
+        let _guard = self.lock_files(Scope::Offsets).await;
         let first_kept = self.segment_base(self.start_offset());
         self.open_for_responses(0..first_kept).await;
         let dropped = take_deleted(&mut self.state.borrow_mut());

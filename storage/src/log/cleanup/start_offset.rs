@@ -5,6 +5,7 @@ use std::io;
 use runtime::ring::FileOptions;
 use thiserror::Error;
 
+use crate::log::file_changes::Scope;
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::{Log, directory, is_full};
 
@@ -50,7 +51,7 @@ impl Log {
         if self.synced_offset() < offset && !self.sync().await {
             return Err(StartOffsetError::StorageFailed);
         }
-        let _saving = self.saving_offsets.acquire().await;
+        let _guard = self.lock_files(Scope::Offsets).await;
         let start = self.earliest_offset();
         self.check_new_start(offset)?;
         let earliest = earliest.max(start);
@@ -94,7 +95,7 @@ impl Log {
         Ok(())
     }
 
-    /// Durably updates the partition's compaction offsets. The caller holds `saving_offsets`.
+    /// Durably updates the partition's compaction offsets. The caller has locked the offsets.
     pub(in crate::log) async fn change_offsets(
         &self,
         change: impl FnOnce(&mut PartitionOffsets),
@@ -118,7 +119,7 @@ impl Log {
         }
     }
 
-    /// Makes the offsets durable. The caller must exclude concurrent calls.
+    /// Makes the offsets durable. The caller has locked them.
     pub(in crate::log) async fn save_offsets(&self, offsets: PartitionOffsets) -> io::Result<()> {
         let mut saved = self.replace_offsets(offsets).await;
         if saved.as_ref().is_err_and(is_full) {

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use crate::compaction::clean::{CleanError, CleanedGroup, Round};
 use crate::log::Log;
 use crate::log::directory;
+use crate::log::file_changes::Scope;
 use crate::log::indexes::aborted::AbortedIndex;
 use crate::log::indexes::index::Index;
 use crate::log::partition_dir::retire;
@@ -31,9 +32,8 @@ impl Log {
     /// The segments no longer exist, or a file cannot be renamed. An error after the point of no
     /// return takes the log offline, and the next open completes the swap.
     pub async fn swap(&self, group: CleanedGroup) -> Result<(), CleanError> {
-        let _maintenance = self.maintenance.acquire().await;
-        // Keeps retention from removing a segment of the group.
-        let _saving = self.saving_offsets.acquire().await;
+        // This also keeps retention from removing a segment of the group.
+        let guard = self.lock_files(Scope::All).await;
         let _using = self.dir.enter().map_err(|_| CleanError::Superseded)?;
         let base = group.bases[0];
         let dir = &self.dir.path;
@@ -49,25 +49,27 @@ impl Log {
         if let Err(error) = commit(&self.store.ring, dir, base).await {
             return Err(self.swap_failed(error));
         }
-        self.swapping.set(true);
+        let completed = guard
+            .replace_segments(async || self.complete_swap(&group).await)
+            .await;
+        let retired = completed.map_err(|error| self.swap_failed(error))?;
+        self.remove_later(retired);
+        self.check_invariants();
+        Ok(())
+    }
+
+    /// Step 4, in the files and in memory. Returns the retired files.
+    async fn complete_swap(&self, group: &CleanedGroup) -> io::Result<Vec<PathBuf>> {
         for base in &group.bases {
             if let Some(segment) = self.state.borrow_mut().by_base_mut(*base) {
                 segment.retire_sealed();
             }
         }
-        let completed = complete(&self.store.ring, dir).await;
-        if completed.is_ok() {
-            let replaced = replace(&mut self.state.borrow_mut(), &group);
-            let held = replaced.iter().map(|segment| segment.tail.memory_bytes());
-            self.store.memory.freed(held.sum());
-        }
-        self.swaps.set(self.swaps.get() + 1);
-        self.swapping.set(false);
-        self.changed.notify();
-        let retired = completed.map_err(|error| self.swap_failed(error))?;
-        self.remove_later(retired);
-        self.check_invariants();
-        Ok(())
+        let retired = complete(&self.store.ring, &self.dir.path).await?;
+        let replaced = replace(&mut self.state.borrow_mut(), group);
+        let held = replaced.iter().map(|segment| segment.tail.memory_bytes());
+        self.store.memory.freed(held.sum());
+        Ok(retired)
     }
 
     /// Records the end of a round: everything before its end offset is compacted.
@@ -75,9 +77,8 @@ impl Log {
     /// # Errors
     /// The log was truncated during the round, or the partition's offsets cannot be written.
     pub async fn note_cleaned(&self, round: &Round) -> Result<(), CleanError> {
-        let _maintenance = self.maintenance.acquire().await;
-        let _saving = self.saving_offsets.acquire().await;
-        if self.truncations.get() != round.truncations {
+        let _guard = self.lock_files(Scope::All).await;
+        if self.truncations_count() != round.truncations {
             return Err(CleanError::Superseded);
         }
         let end_offset = round.end_offset;
@@ -91,7 +92,7 @@ impl Log {
     /// # Errors
     /// A file cannot be removed.
     pub async fn discard_cleaned(&self) -> io::Result<()> {
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         self.remove_cleaned().await
     }
 
@@ -105,15 +106,10 @@ impl Log {
         remove_unfinished(&self.store.ring, &self.dir.path).await
     }
 
-    /// Whether segments are being replaced or truncated, or have been since `swaps` was read.
-    pub(in crate::log) fn is_swapped_since(&self, swaps: u64) -> bool {
-        self.swapping.get() || self.swaps.get() != swaps
-    }
-
     /// Whether the log still has the segments that a group was made of.
     fn is_current(&self, group: &CleanedGroup) -> bool {
         let state = self.state.borrow();
-        let is_truncated = self.truncations.get() != group.truncations;
+        let is_truncated = self.truncations_count() != group.truncations;
         if state.failed || self.deleted.get() || is_truncated {
             return false;
         }

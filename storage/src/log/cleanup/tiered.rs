@@ -81,7 +81,7 @@ impl Log {
     /// Its indexes cannot be read.
     pub async fn copyable(&self, offset: i64) -> Result<Option<Copyable>, ReadError> {
         let base_offset = self.segment_base(offset);
-        let swaps = self.swaps.get();
+        let generation = self.generation();
         let (end_offset, bytes) = {
             let state = self.state.borrow();
             let at = state.segment_of(offset);
@@ -92,7 +92,7 @@ impl Log {
         };
         let max_timestamp = self.newest_record_ms(base_offset).await?;
         self.check_segment_files(base_offset).await?;
-        if self.is_swapped_since(swaps) || self.start_offset() >= end_offset {
+        if self.is_replaced_since(generation) || self.start_offset() >= end_offset {
             return Ok(None);
         }
         let aborted = self

@@ -22,6 +22,7 @@ use runtime::tasks;
 use thiserror::Error;
 
 use crate::log::cleanup::tiered::TierEnd;
+use crate::log::file_changes::Scope;
 use crate::log::opening::open::{LoadRules, load_state};
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::log::partition_dir::{list, unlink_segment};
@@ -98,22 +99,6 @@ impl Log {
             .await
     }
 
-    /// Whether a truncation is in progress.
-    pub fn is_truncating(&self) -> bool {
-        self.truncating.get() > 0
-    }
-
-    /// How many truncations have begun to change the files.
-    #[must_use]
-    pub fn truncations_count(&self) -> u64 {
-        self.truncations.get()
-    }
-
-    /// Waits until no truncation is in progress.
-    pub async fn until_truncated(&self) {
-        self.changed.until(|| !self.is_truncating()).await;
-    }
-
     /// Drops epochs without records: this broker may have gained and lost leadership without an
     /// append.
     fn forget_epochs_without_records(&self) {
@@ -127,11 +112,10 @@ impl Log {
     async fn run_truncation(self: &Rc<Self>, truncation: Truncation) -> Result<(), TruncateError> {
         let (done, result) = async_channel::bounded(1);
         let log = Rc::clone(self);
-        self.truncating.set(self.truncating.get() + 1);
+        let pause = self.pause_appends();
         tasks::spawn(async move {
             let result = log.flush_and_truncate(truncation).await;
-            log.truncating.set(log.truncating.get() - 1);
-            log.changed.notify();
+            drop(pause);
             let _caller_gone = done.send(result).await;
         })
         .detach();
@@ -146,8 +130,7 @@ impl Log {
         truncation: Truncation,
     ) -> Result<(), TruncateError> {
         self.leave_journal().await?;
-        let _maintenance = self.maintenance.acquire().await;
-        let _saving = self.saving_offsets.acquire().await;
+        let guard = self.lock_files(Scope::All).await;
         let _using = self.dir.enter()?;
         if self.state.borrow().failed {
             return Err(TruncateError::StorageFailed);
@@ -158,24 +141,21 @@ impl Log {
             self.verify_before(self.truncation_offset(end_offset))
                 .await?;
         }
-        self.swapping.set(true);
-        self.invalidate_files();
-        self.truncations.set(self.truncations.get() + 1);
-        let state = self.truncate_files_when_there_is_space(truncation).await;
-        let done = match state {
-            Ok(state) => {
-                self.replace_state(state);
-                Ok(())
-            }
-            Err(error) => {
-                self.fail(&format!("truncation: {error}"));
-                Err(TruncateError::StorageFailed)
+        let truncate = async || {
+            self.invalidate_files();
+            guard.count_truncation();
+            match self.truncate_files_when_there_is_space(truncation).await {
+                Ok(state) => {
+                    self.replace_state(state);
+                    Ok(())
+                }
+                Err(error) => {
+                    self.fail(&format!("truncation: {error}"));
+                    Err(TruncateError::StorageFailed)
+                }
             }
         };
-        self.swaps.set(self.swaps.get() + 1);
-        self.swapping.set(false);
-        self.changed.notify();
-        done
+        guard.replace_segments(truncate).await
     }
 
     /// Step 1. The checkpoint writes a recovery point for a log that is being truncated, so the

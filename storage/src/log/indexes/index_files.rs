@@ -14,7 +14,7 @@ use crate::log::indexes::index::{self, BatchLocation, Index, IndexEntry, IndexKe
 use crate::log::reading::segment_files::FileKind;
 use crate::log::reading::shared_file::{FileReader, SharedFile, Superseded};
 use crate::log::segment::{Segment, Stage};
-use crate::log::{Log, PIECE_BYTES, ReadError, directory};
+use crate::log::{Generation, Log, PIECE_BYTES, ReadError, directory};
 use crate::store::Store;
 use crate::units::to_usize;
 
@@ -26,7 +26,7 @@ const LAST_ENTRIES: usize = 256;
 #[derive(Debug, Clone, Copy)]
 pub(in crate::log) struct SegmentRef {
     pub(in crate::log) base: i64,
-    swaps: u64,
+    generation: Generation,
 }
 
 impl Log {
@@ -38,12 +38,12 @@ impl Log {
         read: impl AsyncFn(SegmentRef) -> Result<T, ReadError>,
     ) -> Result<Option<T>, ReadError> {
         loop {
-            self.changed.until(|| !self.swapping.get()).await;
+            self.changed.until(|| !self.is_replacing_segments()).await;
             if self.state.borrow().by_base(base).is_none() {
                 return Ok(None);
             }
-            let swaps = self.swaps.get();
-            let segment = SegmentRef { base, swaps };
+            let generation = self.generation();
+            let segment = SegmentRef { base, generation };
             let result = read(segment).await;
             if self.with_segment(segment, |_| ()).is_ok() {
                 if result.as_ref().is_err_and(ReadError::is_corruption) {
@@ -59,7 +59,7 @@ impl Log {
         segment: SegmentRef,
         act: impl FnOnce(&mut Segment) -> T,
     ) -> io::Result<T> {
-        let is_current = !self.is_swapped_since(segment.swaps);
+        let is_current = !self.is_replaced_since(segment.generation);
         let mut state = self.state.borrow_mut();
         let found = state.by_base_mut(segment.base).filter(|_| is_current);
         found.map(act).ok_or_else(|| io::Error::other(Superseded))

@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 
 use crate::log::Log;
 use crate::log::directory::segment_path;
+use crate::log::file_changes::Scope;
 use crate::log::partition_dir::{DirectoryTopic, list, of_unknown_topic, read_offsets, topic_of};
 use crate::log::producer_state::producers::Producers;
 use crate::log::producer_state::transactions::Unsettled;
@@ -37,27 +38,22 @@ impl Log {
         self: &Rc<Self>,
         release: impl FnOnce() -> Result<T, E>,
     ) -> Result<(ClosedLog, T), E> {
-        self.truncating.update(|count| count + 1);
-        let closed = self.close_if_released(release).await;
-        self.truncating.update(|count| count - 1);
-        self.changed.notify();
-        if closed.is_ok() {
-            self.shut_down().await;
-        }
-        closed
+        let closed = self.close_if_released(release).await?;
+        self.shut_down().await;
+        Ok(closed)
     }
 
     async fn close_if_released<T, E: From<io::Error>>(
         self: &Rc<Self>,
         release: impl FnOnce() -> Result<T, E>,
     ) -> Result<(ClosedLog, T), E> {
-        let truncations = self.truncations.get();
+        let pause = self.pause_appends();
+        let truncations = self.truncations_count();
         self.store.checkpoints.is_handing_over.set(true);
         let left = self.leave_journal().await;
         self.store.checkpoints.is_handing_over.set(false);
         left.map_err(io::Error::other)?;
-        let _maintenance = self.maintenance.acquire().await;
-        let _saving = self.saving_offsets.acquire().await;
+        let guard = self.lock_files(Scope::All).await;
         if self.dir.exists() {
             // The next owner scans these batches, and would not open the log if one is corrupt.
             self.verify_before(self.end_offset())
@@ -65,7 +61,7 @@ impl Log {
                 .map_err(io::Error::other)?;
         }
         self.open_for_responses(0..i64::MAX).await;
-        let is_truncated = self.truncations.get() != truncations || self.truncating.get() > 1;
+        let is_truncated = self.truncations_count() != truncations || !pause.is_alone();
         if self.has_failed() || is_truncated || self.state.borrow().listed.dirty {
             return Err(io::Error::other("the log has changed while it was flushed").into());
         }
@@ -78,7 +74,7 @@ impl Log {
         self.store.memory.freed(freed);
         self.state.borrow_mut().active().leave_tail_to_readers();
         // A scrub in progress must not take the next owner's changes for corruption.
-        self.swaps.update(|count| count + 1);
+        guard.next_generation();
         self.begin_deletion();
         let state = &mut *self.state.borrow_mut();
         let mut files = self.inherited_files.take();

@@ -21,9 +21,10 @@ use runtime::clock;
 use crate::log::cleanup::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
 use crate::log::directory_access::PartitionDir;
+use crate::log::file_changes::Scope;
 use crate::log::opening::file_copy::{FileCopy, MoveError, Transfer, corrupt_source};
 use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
-use crate::log::{DirectoryTopic, Log, LogId};
+use crate::log::{DirectoryTopic, Generation, Log, LogId};
 use crate::store::Store;
 
 /// Roughly the most that is left to copy while appends are paused.
@@ -35,9 +36,9 @@ pub struct Move {
     log: Rc<Log>,
     target: Rc<Store>,
     future: PathBuf,
-    /// The sealed segments copied so far. Valid while the log's swap count equals `swaps`.
+    /// The sealed segments copied so far. They are valid while the log has this `generation`.
     copied: BTreeSet<i64>,
-    swaps: u64,
+    generation: Generation,
 }
 
 fn future(store: &Store, id: &LogId) -> PathBuf {
@@ -76,7 +77,7 @@ impl Move {
         }
         ring.sync_dir(&target.options.data_dir).await?;
         Ok(Self {
-            swaps: log.swaps.get(),
+            generation: log.generation(),
             log,
             target,
             future,
@@ -113,7 +114,7 @@ impl Move {
 
     /// The first uncopied segment and whether it is sealed, or `None` if little is left.
     fn next_segment(&mut self) -> Option<(i64, bool)> {
-        if std::mem::replace(&mut self.swaps, self.log.swaps.get()) != self.swaps {
+        if std::mem::replace(&mut self.generation, self.log.generation()) != self.generation {
             self.copied.clear();
         }
         let state = self.log.state.borrow();
@@ -135,17 +136,9 @@ impl Move {
         if self.next_segment().is_some() || log.is_truncating() {
             return Ok(false);
         }
-        log.truncating.update(|count| count + 1);
-        let finished = self.take_steps(&log).await;
-        log.truncating.update(|count| count - 1);
-        log.changed.notify();
-        finished
-    }
-
-    async fn take_steps(&mut self, log: &Rc<Log>) -> Result<bool, MoveError> {
+        let _pause = log.pause_appends();
         log.leave_journal().await.map_err(io::Error::other)?;
-        let _maintenance = log.maintenance.acquire().await;
-        let _saving = log.saving_offsets.acquire().await;
+        let guard = log.lock_files(Scope::All).await;
         let source = Rc::clone(&log.store);
         let old = Rc::clone(&log.dir);
         let _using = old.enter()?;
@@ -187,6 +180,9 @@ impl Move {
             .await
             .inspect_err(|error| log.fail(&format!("move to {}: {error}", target_dir.display())))?;
         self.switch(target_dir.clone());
+        // Make readers reopen their files, and invalidate any compaction in progress.
+        guard.next_generation();
+        guard.count_truncation();
         old.note_removed();
         match displace(ring, &old.path, directory::MOVED_SUFFIX).await {
             Ok(renamed) => remove_in_background(Rc::clone(&source), renamed),
@@ -284,8 +280,8 @@ impl Move {
     /// its copy only looks corrupt.
     fn is_current(&self, file: &Path) -> bool {
         match segment_base_of(file) {
-            Some(base) => self.log.has_same_segment(base, self.swaps),
-            None => !self.log.is_swapped_since(self.swaps) && self.target.ring.exists(file),
+            Some(base) => self.log.has_same_segment(base, self.generation),
+            None => !self.log.is_replaced_since(self.generation) && self.target.ring.exists(file),
         }
     }
 
@@ -321,9 +317,6 @@ impl Move {
         };
         self.target.register(log);
         self.target.memory.taken(log, memory);
-        // Make readers reopen their files, and invalidate any compaction in progress.
-        log.swaps.update(|count| count + 1);
-        log.truncations.update(|count| count + 1);
     }
 
     /// Removes the copy, unless that of a new topic of the same name has replaced it.

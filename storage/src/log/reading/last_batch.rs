@@ -7,6 +7,7 @@ use std::rc::Weak;
 use std::time::Duration;
 
 use crate::log::Log;
+use crate::log::file_changes::Scope;
 use runtime::tasks;
 
 /// A log is idle after this long without an append.
@@ -21,7 +22,7 @@ impl Log {
     }
 
     async fn complete_file(&self) {
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         let (base, end, writer, rest) = {
             let state = &mut *self.state.borrow_mut();
             if state.failed || state.has_pending() || self.store.is_closing() {

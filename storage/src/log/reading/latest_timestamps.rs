@@ -2,6 +2,8 @@
 //! of all earlier segments. The first segment with a timestamp at or after a given one is always
 //! among these, so the others need not be examined. Pure.
 
+use crate::log::Generation;
+
 /// The running maximum of the timestamps of a log's sealed segments.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct LatestTimestamps {
@@ -10,19 +12,19 @@ pub(crate) struct LatestTimestamps {
     /// The segments recorded so far cover the offsets `begin..end`.
     begin: i64,
     end: i64,
-    /// How many times the log had replaced segments when these were recorded.
-    swaps: u64,
+    /// The log's generation when these were recorded.
+    generation: Generation,
 }
 
 impl LatestTimestamps {
-    /// Forgets all segments if the log's first base offset or its count of swaps has changed.
-    pub(crate) fn reset_if_changed(&mut self, begin: i64, swaps: u64) {
-        if self.begin != begin || self.swaps != swaps {
+    /// Forgets all segments if the log's first base offset or its generation has changed.
+    pub(crate) fn reset_if_changed(&mut self, begin: i64, generation: Generation) {
+        if self.begin != begin || self.generation != generation {
             *self = Self {
                 rises: Vec::new(),
                 begin,
                 end: begin,
-                swaps,
+                generation,
             };
         }
     }
@@ -68,7 +70,7 @@ mod tests {
             timestamp in -1..42_i64,
         ) {
             let mut latest = LatestTimestamps::default();
-            latest.reset_if_changed(begin, 0);
+            latest.reset_if_changed(begin, Generation::default());
             for max in &segments {
                 latest.note(latest.end() + 10, *max);
             }

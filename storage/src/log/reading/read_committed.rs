@@ -57,10 +57,10 @@ impl Log {
         upto: i64,
     ) -> Result<Vec<AbortedTransaction>, ReadError> {
         loop {
-            let swaps = self.swaps.get();
+            let generation = self.generation();
             let found = self.collect_aborted(from, upto).await;
             // Retry if segments were replaced meanwhile, because some may have been skipped.
-            if self.swaps.get() == swaps {
+            if self.generation() == generation {
                 return found;
             }
         }

@@ -56,7 +56,7 @@ impl Log {
         search: impl AsyncFn() -> Result<Option<TimestampOffset>, ReadError>,
     ) -> Result<Option<TimestampOffset>, ReadError> {
         loop {
-            let swaps = self.swaps.get();
+            let generation = self.generation();
             let start_offset = self.start_offset();
             let found = search().await;
             let is_missed = matches!(found, Ok(None) | Err(ReadError::OutOfRange { .. }));
@@ -64,7 +64,7 @@ impl Log {
                 continue; // the records were deleted during the search
             }
             // Retry if segments were replaced meanwhile, because some may have been skipped.
-            if self.swaps.get() == swaps {
+            if self.generation() == generation {
                 if let Err(ReadError::Corrupt { segment_base, .. }) = found {
                     self.report_corruption(Some(segment_base));
                 }
@@ -190,7 +190,7 @@ impl Log {
     fn note_read_timestamps(&self) -> Option<i64> {
         let state = self.state.borrow();
         let mut latest = self.latest_timestamps.borrow_mut();
-        latest.reset_if_changed(state.segments.front()?.base_offset, self.swaps.get());
+        latest.reset_if_changed(state.segments.front()?.base_offset, self.generation());
         let first = state.segment_of(latest.end());
         for (at, segment) in state.segments.iter().enumerate().skip(first) {
             match &segment.stage {

@@ -5,6 +5,7 @@ use std::cell::RefMut;
 use std::collections::BTreeSet;
 use std::io;
 
+use crate::log::file_changes::Scope;
 use crate::log::writing::disk::write_file_over;
 use crate::log::{Log, directory};
 
@@ -123,7 +124,7 @@ impl Log {
     /// # Errors
     /// The file cannot be written, or the log was shut down.
     pub async fn save_corruption(&self) -> io::Result<()> {
-        let _saving = self.saving_offsets.acquire().await;
+        let _guard = self.lock_files(Scope::Offsets).await;
         let _using = self.dir.enter()?;
         let (ring, pool) = (&self.store.ring, &self.store.pool);
         let marker = self.dir.path.join(directory::CORRUPT_FILE);

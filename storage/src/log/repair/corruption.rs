@@ -15,7 +15,7 @@ use crate::log::indexes::index_files::{SegmentRef, is_invalid};
 use crate::log::reading::read_range::Bounds;
 use crate::log::reading::shared_file::Superseded;
 use crate::log::repair::segment_end::{self, Loss};
-use crate::log::{Log, ReadError, directory};
+use crate::log::{Generation, Log, ReadError, directory};
 use crate::scrub::ScrubJob;
 
 /// As much as a follower fetches of one partition by default.
@@ -65,9 +65,9 @@ impl Log {
         work: impl Future<Output = Result<T, E>>,
         corrupt_base: impl FnOnce(&E) -> Option<i64>,
     ) -> Result<T, E> {
-        let truncations = self.truncations.get();
+        let truncations = self.truncations_count();
         work.await.inspect_err(|error| {
-            if self.truncations.get() == truncations
+            if self.truncations_count() == truncations
                 && let Some(base) = corrupt_base(error)
             {
                 self.report_corruption(Some(base));
@@ -88,7 +88,7 @@ impl Log {
     /// Whether a read from this offset finds a corrupt batch, in a file or in the tail.
     pub async fn is_corrupt_at(&self, offset: i64) -> bool {
         self.forget_verified();
-        let truncations = self.truncations.get();
+        let truncations = self.truncations_count();
         let read = self.read_bytes(offset, VERIFIED_BYTES, self.end_offset());
         let is_corrupt = match read.await {
             Ok(bytes) => {
@@ -98,7 +98,7 @@ impl Log {
             }
             Err(error) => error.is_corruption(),
         };
-        is_corrupt && self.truncations.get() == truncations
+        is_corrupt && self.truncations_count() == truncations
     }
 
     /// The base offsets of the sealed segments, oldest first.
@@ -128,7 +128,7 @@ impl Log {
             base_offset,
             end_offset,
             bytes: segment.appended,
-            swaps: self.swaps.get(),
+            generation: self.generation(),
             gaps_below: state.gaps_below,
             epochs: state.epochs.within(base_offset..end_offset),
         })
@@ -138,13 +138,13 @@ impl Log {
     /// ends early or cannot be opened again, even while the log still lists it.
     #[must_use]
     pub fn is_unchanged_since(&self, job: &ScrubJob) -> bool {
-        self.has_same_segment(job.base_offset, job.swaps)
+        self.has_same_segment(job.base_offset, job.generation)
     }
 
-    /// Whether the log has this segment, and has replaced none since `swaps` was read.
-    pub(in crate::log) fn has_same_segment(&self, base: i64, swaps: u64) -> bool {
+    /// Whether the log has this segment, and has replaced none since `generation` was read.
+    pub(in crate::log) fn has_same_segment(&self, base: i64, generation: Generation) -> bool {
         let is_listed = self.state.borrow().by_base(base).is_some();
-        is_listed && !self.has_failed() && !self.is_swapped_since(swaps)
+        is_listed && !self.has_failed() && !self.is_replaced_since(generation)
     }
 
     /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from

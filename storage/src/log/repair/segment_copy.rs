@@ -12,13 +12,14 @@ use runtime::clock;
 use runtime::ring::{File, FileOptions};
 use thiserror::Error;
 
+use crate::log::file_changes::Scope;
 use crate::log::indexes::index_files::read_last_entries;
 use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::reading::scan::SegmentScan;
 use crate::log::repair::copy_rules::NextBatch;
 use crate::log::segment::Segment;
 use crate::log::writing::disk::write_at;
-use crate::log::{Log, directory};
+use crate::log::{Generation, Log, directory};
 use crate::scrub::{ScrubJob, check_segment};
 use crate::throttle::yield_to_producers;
 
@@ -47,7 +48,7 @@ pub struct SegmentCopy {
     end_offset: i64,
     /// The size of the segment as it was written.
     bytes: u64,
-    swaps: u64,
+    generation: Generation,
     /// `None` until the first write.
     file: Option<File>,
     next_offset: i64,
@@ -81,7 +82,7 @@ impl SegmentCopy {
             base,
             end_offset: job.end_offset,
             bytes: end.map_or(job.bytes, |end| end.position.into()),
-            swaps: job.swaps,
+            generation: job.generation,
             file: None,
             next_offset: base,
             written: 0,
@@ -156,8 +157,7 @@ impl SegmentCopy {
         }
         self.write_pending().await?;
         self.read_back().await?;
-        let _maintenance = log.maintenance.acquire().await;
-        let _saving = log.saving_offsets.acquire().await;
+        let guard = log.lock_files(Scope::All).await;
         let _using = log.dir.enter()?;
         log.open_for_responses(base..self.end_offset).await;
         self.check_current()?;
@@ -167,6 +167,7 @@ impl SegmentCopy {
         // Readers may open either file meanwhile, because every batch keeps its position.
         ring.rename(&self.copy_path(), &self.segment_path()).await?;
         self.replace_in_memory();
+        guard.next_generation();
         ring.sync_dir(&log.dir.path).await?;
         let mut segments = log.corrupt_segments.borrow_mut();
         segments.bases.remove(&base);
@@ -209,7 +210,6 @@ impl SegmentCopy {
             segment.aborted_saved = old.aborted_saved;
         }
         log.store.memory.freed(freed);
-        log.swaps.update(|count| count + 1);
     }
 
     async fn append(&mut self, batch: &[u8], next_offset: i64) -> Result<(), CopyError> {
@@ -245,7 +245,7 @@ impl SegmentCopy {
     }
 
     fn check_current(&self) -> Result<(), CopyError> {
-        if self.log.is_truncating() || !self.log.has_same_segment(self.base, self.swaps) {
+        if self.log.is_truncating() || !self.log.has_same_segment(self.base, self.generation) {
             return Err(CopyError::Superseded);
         }
         Ok(())

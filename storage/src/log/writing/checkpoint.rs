@@ -19,6 +19,7 @@ use bytes::Bytes;
 
 use crate::log::Log;
 use crate::log::directory;
+use crate::log::file_changes::Scope;
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
@@ -80,7 +81,7 @@ impl Log {
     /// Writes everything that is now in the journal to the segments and syncs them. `writes` limits
     /// the concurrent writes of all logs.
     pub(crate) async fn checkpoint(self: &Rc<Self>, writes: &Semaphore) -> io::Result<()> {
-        let _maintenance = self.maintenance.acquire().await;
+        let _guard = self.lock_files(Scope::Writes).await;
         if self.deleted.get() || self.repeats_note() {
             return Ok(());
         }

@@ -5,6 +5,7 @@ use std::io;
 use std::rc::Rc;
 
 use crate::log::Log;
+use crate::log::file_changes::Scope;
 use crate::log::producer_state::snapshot::RecoveryPoint;
 use crate::log::segment::Stage;
 use crate::log::writing::checkpoint::{PointFiles, offline_error};
@@ -15,7 +16,7 @@ impl Log {
         let log = Rc::clone(self);
         runtime::tasks::spawn_background(async move {
             let _turn = log.store.file_work.sealing.acquire().await;
-            let _maintenance = log.maintenance.acquire().await;
+            let _guard = log.lock_files(Scope::Writes).await;
             log.state.borrow_mut().listed.sealing = false;
             let active = log.state.borrow().active_base();
             match log.seal_before(active).await {
