@@ -8,7 +8,7 @@ use runtime::clock;
 
 use crate::partition::Partition;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -70,5 +70,5 @@ fn report_stall(shard: &Shard, partition: &Partition, end: i64) {
     };
     shard
         .stalls
-        .report(Activity::Coordinator, id_of(partition), detail);
+        .report(StallKind::Coordinator, id_of(partition), detail);
 }

@@ -15,7 +15,7 @@ use protocol::types::Uuid;
 
 use super::key;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 use crate::shard::topic_creation;
 
 /// Returns the internal topic, and creates it if it does not exist. Returns `None` if the
@@ -81,14 +81,14 @@ async fn create(
             cause: &cause,
         };
         let id = stall_id(wanted.name);
-        shard.stalls.report(Activity::Coordinator, id, detail);
+        shard.stalls.report(StallKind::Coordinator, id, detail);
     }
     response
 }
 
 /// Clears the stall of a failed creation once the topic exists.
 pub(super) fn clear_stall(shard: &Shard, topic: &str) {
-    shard.stalls.clear(Activity::Coordinator, stall_id(topic));
+    shard.stalls.clear(StallKind::Coordinator, stall_id(topic));
 }
 
 /// A topic that does not exist has no id, so the hash of its name identifies the stall.

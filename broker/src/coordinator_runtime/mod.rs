@@ -43,7 +43,7 @@ use crate::partition::Partition;
 use crate::shard::Shard;
 use crate::shard::image::ShardImage;
 use crate::shard::owners::by_owner;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// Requests wait for a coordinator during this first part of its load. After that they get
 /// `COORDINATOR_LOAD_IN_PROGRESS`.
@@ -286,11 +286,11 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
                 peer: None,
                 cause: &format!("the coordinator cannot be loaded: {error}"),
             };
-            shard.stalls.report(Activity::Coordinator, id, detail);
+            shard.stalls.report(StallKind::Coordinator, id, detail);
             Loaded::Failed
         }
         loaded => {
-            shard.stalls.clear(Activity::Coordinator, id);
+            shard.stalls.clear(StallKind::Coordinator, id);
             let running = loaded.ok().flatten();
             running.map_or(Loaded::NotLeader, Loaded::Active)
         }
@@ -479,7 +479,7 @@ impl<M: Coordinated> Coordinators<M> {
                 if let Some(topic) = shard.image().topic(M::TOPIC) {
                     shard
                         .stalls
-                        .clear(Activity::Coordinator, PartitionId::new(topic.id, index));
+                        .clear(StallKind::Coordinator, PartitionId::new(topic.id, index));
                 }
                 true
             }

@@ -33,7 +33,7 @@ use super::batches::batches;
 use super::commit_wait::{id_of, wait_for_commit};
 use crate::partition::Partition;
 use crate::shard::append_order::Source;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 use crate::shard::{Shard, append_order};
 
 /// The error for clients when the coordinator is unloaded or its log is offline. Kafka returns the
@@ -182,7 +182,7 @@ impl<M: Coordinated> Running<M> {
             cause,
         };
         let id = id_of(&self.partition);
-        shard.stalls.report(Activity::Coordinator, id, detail);
+        shard.stalls.report(StallKind::Coordinator, id, detail);
     }
 
     /// Waits until a decision's records are committed and executes its effects. After a timeout,
@@ -236,7 +236,7 @@ impl<M: Coordinated> Running<M> {
             return Err(UNAVAILABLE);
         }
         let id = id_of(&self.partition);
-        shard.stalls.clear(Activity::Coordinator, id);
+        shard.stalls.clear(StallKind::Coordinator, id);
         self.execute_effects(shard, effects);
         Ok(())
     }
@@ -311,7 +311,7 @@ impl<M: Coordinated> Running<M> {
             _ if self.is_unloaded.get() => Err(UNAVAILABLE),
             Ok(()) => {
                 let id = id_of(&self.partition);
-                shard.stalls.clear(Activity::Coordinator, id);
+                shard.stalls.clear(StallKind::Coordinator, id);
                 Ok(result)
             }
             Err(ErrorCode::RequestTimedOut) => Err(TIMED_OUT),
@@ -372,7 +372,7 @@ impl<M: Coordinated> Running<M> {
         self.execute_effects(shard, effects);
         self.alarm.ring();
         let id = id_of(&self.partition);
-        shard.stalls.clear(Activity::Coordinator, id);
+        shard.stalls.clear(StallKind::Coordinator, id);
     }
 
     /// Replays records and appends them. Returns `None` if there are no records.

@@ -18,7 +18,7 @@ use super::healing::is_replicated;
 use super::locate;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::throttle::{self, Traffic};
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 use crate::shard::{Shard, append_order};
 
 /// How often a move checks whether the metadata has been updated and it can finish.
@@ -87,7 +87,9 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>, _activity: A
             tasks::sleep(WAIT_INTERVAL).await;
             continue;
         }
-        shard.stalls.clear(Activity::Move, id.partition_id());
+        shard
+            .stalls
+            .clear(StallKind::DirectoryMove, id.partition_id());
         match Box::pin(attempt(&shard, &log, &moving, target)).await {
             Ok(()) => tracing::info!(partition = %id, "replica has moved to {path}"),
             Err(_) if moving.target.get() != target || needs_repair(&shard, &log) => {}
@@ -101,7 +103,9 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>, _activity: A
             }
         }
     }
-    shard.stalls.clear(Activity::Move, id.partition_id());
+    shard
+        .stalls
+        .clear(StallKind::DirectoryMove, id.partition_id());
     disks.moves.borrow_mut().remove(&id.partition_id());
 }
 
@@ -120,7 +124,7 @@ fn report_stall(shard: &Shard, log: &Log, cause: &str) {
         cause: &cause,
     };
     let id = log.id().partition_id();
-    shard.stalls.report(Activity::Move, id, detail);
+    shard.stalls.report(StallKind::DirectoryMove, id, detail);
 }
 
 fn is_lost(shard: &Shard, log: &Log) -> bool {
@@ -259,7 +263,7 @@ async fn attempt(
         }
     }
     .await;
-    shard.stalls.clear(Activity::Move, id);
+    shard.stalls.clear(StallKind::DirectoryMove, id);
     moving.announced.set(None);
     disks.schedule_assignment_check();
     if moved.is_err() {

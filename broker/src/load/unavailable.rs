@@ -14,7 +14,7 @@ use crate::replication::lost_records;
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
 use crate::shard::owners::on_owners;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 
 /// The status names this many partitions for each cause, so that its size is bounded.
 const EXAMPLES_MAX: usize = 5;
@@ -108,7 +108,7 @@ pub(crate) fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage)
         (
             // A share group reports its stall under the partition that it consumes, which other clients can use.
             log.is_some_and(|log| is_internal_topic(&log.id().topic))
-                && shard.stalls.is_stalled(Activity::Coordinator, id),
+                && shard.stalls.is_stalled(StallKind::Coordinator, id),
             "their coordinator cannot load or write its state. The broker's log line `stalled` has the cause",
         ),
     ];

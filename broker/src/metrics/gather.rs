@@ -30,7 +30,7 @@ use crate::metrics::totals::ShardCounters;
 use crate::partition::{Bounds, Partition};
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 use crate::share::dead_letters::counts::CountsByGroup;
 
 /// Maximum committed offsets copied per shard. Further groups are copied without their offsets, or only counted if
@@ -99,7 +99,7 @@ pub(super) struct ShardSnapshot {
     /// An estimate of what the new replicas of the partitions that this shard leads have yet to copy.
     pub(super) reassignment_bytes_left: f64,
     /// Number of stalled partitions per activity.
-    pub(super) stalled: [usize; Activity::ALL.len()],
+    pub(super) stalled: [usize; StallKind::ALL.len()],
     pub(super) cleaner: CleanerStatus,
     pub(super) since_cleaner_run: Duration,
     pub(super) copy_lag_bytes: u64,

@@ -19,7 +19,7 @@ use crate::replication::plan::Plan;
 use crate::replication::requests::Drain;
 use crate::replication::{peers, throttle};
 use crate::shard::Shard;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 
 /// The fetchers of one shard, by leader.
 #[derive(Default)]
@@ -152,7 +152,7 @@ impl Fetcher {
         }
         self.plan.borrow_mut().remove(id);
         if let Some(shard) = self.shard.upgrade() {
-            shard.stalls.clear(Activity::Replication, id);
+            shard.stalls.clear(StallKind::Replication, id);
         }
         if self.followed.borrow().is_empty() {
             self.was_emptied.set(true);

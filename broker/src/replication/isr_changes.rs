@@ -22,7 +22,7 @@ use crate::disks::healing;
 use crate::partition::followers::Isr;
 use crate::replication::leader;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// The longest backoff while no controller is active: `acks=all` may be waiting for a smaller ISR.
 const UNREACHABLE_BACKOFF_MAX: Duration = Duration::from_millis(200);
@@ -57,7 +57,7 @@ async fn send_all(shard: Rc<Shard>) {
         queued.retain(|id| {
             let is_pending = is_pending(&shard, *id);
             if !is_pending {
-                shard.stalls.clear(Activity::IsrChange, *id);
+                shard.stalls.clear(StallKind::IsrChange, *id);
             }
             is_pending
         });
@@ -170,7 +170,7 @@ fn process_response(
                     continue;
                 }
             }
-            shard.stalls.clear(Activity::IsrChange, id);
+            shard.stalls.clear(StallKind::IsrChange, id);
             leader::commit(shard, id, &partition);
         }
     }
@@ -209,7 +209,7 @@ fn report_stall(shard: &Shard, id: PartitionId, cause: &str) -> Duration {
         peer: None,
         cause: &cause,
     };
-    shard.stalls.report(Activity::IsrChange, id, detail)
+    shard.stalls.report(StallKind::IsrChange, id, detail)
 }
 
 fn is_resolved_by_metadata(error: ErrorCode) -> bool {

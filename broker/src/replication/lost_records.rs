@@ -32,7 +32,7 @@ use crate::replication::update::{Change, Fetched, Update, WriteWait, apply_all, 
 use crate::replication::{apply_assignment, peer_fetch};
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// Each takes a connection and two responses.
 const PARTITIONS_AT_ONCE: usize = 8;
@@ -179,7 +179,7 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
                 peer: Some(peer),
                 cause: &cause,
             };
-            tasks::sleep(shard.stalls.report(Activity::Recovery, id, detail)).await;
+            tasks::sleep(shard.stalls.report(StallKind::Repair, id, detail)).await;
             continue;
         }
         state.forget(id);
@@ -189,7 +189,7 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
         break;
     }
     state.copying.borrow_mut().remove(&id);
-    shard.stalls.clear(Activity::Recovery, id);
+    shard.stalls.clear(StallKind::Repair, id);
 }
 
 /// Returns the first peer that fails. An unclean election continues without it.

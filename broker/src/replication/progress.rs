@@ -23,7 +23,7 @@ use smallvec::SmallVec;
 use crate::replication::fetcher::{Fetcher, memory_budget};
 use crate::replication::update::{Change, Outcome, Outcomes, Update, WriteWait, apply_all};
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// How long the next request waits for one of several log directories.
 const WAIT_WITH_SEVERAL_DIRS: Duration = Duration::from_millis(50);
@@ -276,13 +276,13 @@ impl Fetcher {
             }
             // An earlier response has completed after the partition was suspended or removed.
             Ok(_) | Err(_) if !self.plan.borrow().takes_outcomes(id) => {}
-            Ok(Outcome::Applied) => shard.stalls.clear(Activity::Replication, id),
+            Ok(Outcome::Applied) => shard.stalls.clear(StallKind::Replication, id),
             Ok(Outcome::Appended {
                 request,
                 position,
                 lag,
             }) => {
-                shard.stalls.clear(Activity::Replication, id);
+                shard.stalls.clear(StallKind::Replication, id);
                 shard.replication.lost_records.forget(id);
                 let mut plan = self.plan.borrow_mut();
                 plan.written(id, request, position);
@@ -327,6 +327,6 @@ impl Fetcher {
             peer: Some(leader),
             cause,
         };
-        Some(shard.stalls.report(Activity::Replication, id, detail))
+        Some(shard.stalls.report(StallKind::Replication, id, detail))
     }
 }

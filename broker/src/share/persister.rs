@@ -13,7 +13,7 @@ use runtime::{clock, tasks};
 
 use crate::coordinator_runtime::{self, internal_topic, key, partition_name};
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 use crate::share::remote_coordinator;
 
 /// The timeout for one remote request, and also for all attempts together.
@@ -71,7 +71,7 @@ async fn execute_until(
             // The coordinator's metadata may be stale.
             Err(error @ UnknownTopicOrPartition) if exists(shard, key) => error,
             result => {
-                shard.stalls.clear(Activity::Coordinator, key.id);
+                shard.stalls.clear(StallKind::Coordinator, key.id);
                 return result;
             }
         };
@@ -94,7 +94,7 @@ fn report_stall(shard: &Shard, key: &ShareKey, error: ErrorCode) -> Duration {
             .and_then(|topic| coordinator_of(topic, key)),
         cause: &format!("the state of share group {group:?} is unavailable: {error:?}"),
     };
-    shard.stalls.report(Activity::Coordinator, key.id, detail)
+    shard.stalls.report(StallKind::Coordinator, key.id, detail)
 }
 
 fn coordinator_of(state_topic: &TopicImage, key: &ShareKey) -> Option<i32> {

@@ -24,7 +24,7 @@ use storage::log::producer_state::transactions::Marker;
 use crate::coordinator_runtime::partition_name;
 use crate::replication::peers;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 use crate::txn::batches::{self, Batches, Part};
 use crate::txn::markers;
 use crate::txn::remote_coordinator::check;
@@ -124,7 +124,7 @@ pub(crate) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) 
         peer: leader_of(&image, id),
         cause: error,
     };
-    shard.stalls.report(Activity::Marker, id, detail)
+    shard.stalls.report(StallKind::Marker, id, detail)
 }
 
 fn leader_of(
@@ -158,7 +158,7 @@ async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> 
 }
 
 async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
-    let is_failing = |id: &PartitionId| shard.stalls.is_failing(Activity::Marker, *id);
+    let is_failing = |id: &PartitionId| shard.stalls.is_failing(StallKind::Marker, *id);
     if remote.ids.iter().any(is_failing) {
         batches::send_alone(&shard, leader, remote).await
     } else {

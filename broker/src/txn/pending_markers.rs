@@ -24,7 +24,7 @@ use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use crate::coordinator_runtime::partition_name;
 use crate::coordinator_runtime::running::Running;
 use crate::shard::Shard;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 use crate::txn::marker_requests::{self, MarkerError};
 
 /// Short, because the producer and all `read_committed` consumers wait for the markers.
@@ -113,14 +113,14 @@ async fn write_markers(shard: &Rc<Shard>, running: &Running<Transactions>, prepa
                 ),
                 Ok(()) | Err(_) => {}
             }
-            shard.stalls.clear(Activity::Marker, id);
+            shard.stalls.clear(StallKind::Marker, id);
         }
         if !missing.is_empty() {
             tasks::sleep(backoff.min(BACKOFF_MAX)).await;
         }
     }
     for id in missing {
-        shard.stalls.clear(Activity::Marker, id);
+        shard.stalls.clear(StallKind::Marker, id);
     }
 }
 

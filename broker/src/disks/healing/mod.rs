@@ -51,7 +51,7 @@ use super::assignment::{self, IsrLimit};
 use crate::partition::activities::{Activities, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// Steps are retried this often when nothing else happens.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -201,7 +201,7 @@ fn report_stall(shard: &Shard, id: &LogId, cause: &str) {
     };
     shard
         .stalls
-        .report(Activity::Recovery, id.partition_id(), detail);
+        .report(StallKind::Repair, id.partition_id(), detail);
 }
 
 /// Records a fault of a replica of this shard.
@@ -327,7 +327,7 @@ fn plan(shard: &Rc<Shard>) -> Plan {
     shard.healing.replicas.borrow_mut().retain(|id, replica| {
         let is_tracked = replica.is_busy || replica.advance(shard, &image, &mut plan);
         if !is_tracked {
-            shard.stalls.clear(Activity::Recovery, *id);
+            shard.stalls.clear(StallKind::Repair, *id);
         }
         is_tracked
     });

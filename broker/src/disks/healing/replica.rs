@@ -21,7 +21,7 @@ use super::{classify, is_listed, replacement, sick_rules, sickness};
 use crate::partition::activities::ActivityGuard;
 use crate::replication;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
 /// Apache Kafka or of an earlier release would add it at every fetch.
@@ -163,7 +163,7 @@ impl Replica {
                 let standby = actual.filter(|_| sick_step == sick_rules::Step::StandBy);
                 plan.sick
                     .extend(standby.map(|actual| (id, standby_id(actual))));
-                shard.stalls.clear(Activity::Recovery, id);
+                shard.stalls.clear(StallKind::Repair, id);
                 return true;
             }
         }
@@ -300,7 +300,7 @@ impl Replica {
         } else if let Some(partition) = shard.partitions.get(id) {
             let offset = partition.log().end_offset();
             let is_stopped =
-                shard.stalls.is_failing(Activity::Replication, id) && self.fault.is_none();
+                shard.stalls.is_failing(StallKind::Replication, id) && self.fault.is_none();
             let known = self
                 .needed_batch
                 .take()
@@ -392,7 +392,7 @@ impl Replica {
         if self.fault != Some(Fault::Degraded) {
             return false;
         }
-        let is_failing = shard.stalls.is_failing(Activity::Replication, id);
+        let is_failing = shard.stalls.is_failing(StallKind::Replication, id);
         if image.is_replica_online(assignment, node_id) {
             // The safety checks and the elections must know of a full disk before the next write. A replica that left
             // standby while the partition had no leader returns to it, or a corrupt leader would hand over to it again.
@@ -412,7 +412,7 @@ impl Replica {
         let has_left = std::mem::replace(&mut self.is_in_isr, is_in_isr) && !is_in_isr;
         let is_failing = shard
             .stalls
-            .is_failing(Activity::Replication, self.id.partition_id());
+            .is_failing(StallKind::Replication, self.id.partition_id());
         self.departures = if is_failing {
             self.departures.saturating_add(has_left.into())
         } else {
@@ -484,7 +484,7 @@ impl Replica {
             (Step::Wait, Leader::Remote { .. }) if shard.healing.segments.contains(id) => return,
             // it catches up, or waits for its disk; the fetcher and the disk report that
             (Step::Wait | Step::Volunteer, Leader::Remote { .. }) => {
-                return shard.stalls.clear(Activity::Recovery, id);
+                return shard.stalls.clear(StallKind::Repair, id);
             }
         };
         let lost = "its log was lost or directory.id in meta.properties has changed";
@@ -494,7 +494,7 @@ impl Replica {
             peer: matches!(facts.leader, Leader::Remote { .. }).then_some(assignment.leader),
             cause: &format!("the replica cannot serve because {fault}, and {obstacle}"),
         };
-        shard.stalls.report(Activity::Recovery, id, detail);
+        shard.stalls.report(StallKind::Repair, id, detail);
     }
 }
 

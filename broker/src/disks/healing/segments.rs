@@ -18,7 +18,7 @@ use super::{INTERVAL, is_replicated, report_stall};
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 
 /// The longest backoff after a copy has failed.
 const BACKOFF_MAX: Duration = Duration::from_secs(600);
@@ -119,7 +119,7 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, _activity: ActivityGuard) {
         }
     }
     repairs.replicas.borrow_mut().remove(&id);
-    shard.stalls.clear(Activity::Recovery, id);
+    shard.stalls.clear(StallKind::Repair, id);
     // A former copy may have been put back meanwhile.
     if let Some(partition) = shard.partitions.get(id)
         && !Rc::ptr_eq(partition.log(), &log)

@@ -18,7 +18,7 @@ use crate::partition::Partition;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::PartitionFetch;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// The compacted partitions that a shard leads without a full ISR.
 #[derive(Debug, Default)]
@@ -167,7 +167,9 @@ pub(super) fn report_missing_replica(
             cause: &"tombstones and transaction markers are kept for a replica that is not in the ISR; \
                      start its broker or reassign the partition",
         };
-        shard.stalls.report(Activity::Compaction, id, detail);
+        shard
+            .stalls
+            .report(StallKind::KeepingTombstones, id, detail);
     }
 }
 
@@ -177,7 +179,7 @@ pub(super) fn forget_complete(shard: &Shard) {
     shard.tombstones.waiting.borrow_mut().retain(|id, _| {
         let is_waiting = awaited_replica(shard, &image, *id).is_some();
         if !is_waiting {
-            shard.stalls.clear(Activity::Compaction, *id);
+            shard.stalls.clear(StallKind::KeepingTombstones, *id);
         }
         is_waiting
     });

@@ -2,14 +2,14 @@
 
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::StallKind;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let help = "Partitions for which an activity has made no progress for five seconds or more.";
     out.many("millrace_stalled_partitions", help, |family| {
-        for activity in Activity::ALL {
-            let stalled = scrape.sum(|shard| shard.stalled[activity as usize] as f64);
-            family.add(&[("activity", &activity.name())], stalled);
+        for kind in StallKind::ALL {
+            let stalled = scrape.sum(|shard| shard.stalled[kind as usize] as f64);
+            family.add(&[("activity", &kind.name())], stalled);
         }
     });
 }

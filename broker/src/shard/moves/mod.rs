@@ -28,7 +28,7 @@ pub(crate) use self::target::resume;
 use crate::coordinator_runtime::partition_name;
 use crate::shard::Shard;
 use crate::shard::owners::on_owners;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -42,7 +42,7 @@ pub(crate) async fn move_replica(
     to: usize,
 ) -> Result<Duration, Obstacle> {
     let moved = future::or(Box::pin(take_steps(shard, id, to)), report_stall(shard, id)).await;
-    shard.stalls.clear(Activity::ShardMove, id);
+    shard.stalls.clear(StallKind::ShardMove, id);
     moved
 }
 
@@ -112,6 +112,6 @@ async fn report_stall<T>(shard: &Shard, id: PartitionId) -> T {
             peer: None,
             cause: &"the move to another shard waits for the disk",
         };
-        shard.stalls.report(Activity::ShardMove, id, detail);
+        shard.stalls.report(StallKind::ShardMove, id, detail);
     }
 }

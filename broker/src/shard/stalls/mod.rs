@@ -14,14 +14,14 @@ use runtime::clock;
 
 use crate::shard::stalls::history::History;
 
-/// One unreachable broker stalls thousands of partitions at once. Each activity has its own limit, so that it hides no
+/// One unreachable broker stalls thousands of partitions at once. Each kind has its own limit, so that it hides no
 /// other.
-static STALL_LINES: [LineLimit; Activity::ALL.len()] =
-    [const { LineLimit::per_period(5, 10) }; Activity::ALL.len()];
+static STALL_LINES: [LineLimit; StallKind::ALL.len()] =
+    [const { LineLimit::per_period(5, 10) }; StallKind::ALL.len()];
 
-/// A kind of background work on a partition.
+/// The work that makes no progress. The partition need not have a replica on this shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Activity {
+pub(crate) enum StallKind {
     /// A follower fetches from its leader.
     Replication,
     /// A leader asks the controller to change the ISR.
@@ -31,40 +31,40 @@ pub(crate) enum Activity {
     /// A transaction coordinator writes a marker to the partition.
     Marker,
     /// A replica moves to another log directory.
-    Move,
+    DirectoryMove,
     /// An offline replica waits to be replicated again.
-    Recovery,
+    Repair,
     /// Compaction keeps tombstones and transaction markers for a replica that is not in the ISR.
-    Compaction,
+    KeepingTombstones,
     /// The leader of a share partition writes to the dead-letter topic.
     DeadLetter,
     /// A replica moves to another shard.
     ShardMove,
 }
 
-impl Activity {
+impl StallKind {
     pub(crate) const ALL: [Self; 9] = [
         Self::Replication,
         Self::IsrChange,
         Self::Coordinator,
         Self::Marker,
-        Self::Move,
-        Self::Recovery,
-        Self::Compaction,
+        Self::DirectoryMove,
+        Self::Repair,
+        Self::KeepingTombstones,
         Self::DeadLetter,
         Self::ShardMove,
     ];
 
-    /// Its name in the log and in the metric.
+    /// The value of `activity` in the log and in the metric.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Replication => "replication",
             Self::IsrChange => "isr_change",
             Self::Coordinator => "coordinator",
             Self::Marker => "transaction_marker",
-            Self::Move => "directory_move",
-            Self::Recovery => "replica_recovery",
-            Self::Compaction => "compaction",
+            Self::DirectoryMove => "directory_move",
+            Self::Repair => "replica_recovery",
+            Self::KeepingTombstones => "compaction",
             Self::DeadLetter => "dead_letter",
             Self::ShardMove => "shard_move",
         }
@@ -83,7 +83,7 @@ pub(crate) struct StallDetail<'a> {
 
 #[derive(Debug, Default)]
 pub(crate) struct Stalls {
-    failing: RefCell<HashMap<(Activity, PartitionId), History>>,
+    failing: RefCell<HashMap<(StallKind, PartitionId), History>>,
 }
 
 impl Stalls {
@@ -91,7 +91,7 @@ impl Stalls {
     /// retrying calls this every few seconds.
     pub(crate) fn report(
         &self,
-        activity: Activity,
+        kind: StallKind,
         id: PartitionId,
         detail: StallDetail<'_>,
     ) -> Duration {
@@ -101,14 +101,14 @@ impl Stalls {
             failing.retain(|_, history| !history.is_abandoned(now));
         }
         let history = failing
-            .entry((activity, id))
+            .entry((kind, id))
             .or_insert_with(|| History::new(now));
         let backoff = history.failed(now);
-        let limit = &STALL_LINES[activity as usize];
+        let limit = &STALL_LINES[kind as usize];
         if history.is_warning_due() && limit.try_acquire_line(now.as_secs()) {
             history.warned();
             tracing::warn!(
-                activity = %activity.name(),
+                activity = %kind.name(),
                 partition = %detail.partition,
                 peer = detail.peer,
                 seconds = history.duration().as_secs(),
@@ -120,33 +120,33 @@ impl Stalls {
         backoff
     }
 
-    /// The activity has made progress or has ended. This is cheap enough to call after every success.
-    pub(crate) fn clear(&self, activity: Activity, id: PartitionId) {
+    /// The work has made progress or has ended. This is cheap enough to call after every success.
+    pub(crate) fn clear(&self, kind: StallKind, id: PartitionId) {
         let mut failing = self.failing.borrow_mut();
         if !failing.is_empty() {
-            failing.remove(&(activity, id));
+            failing.remove(&(kind, id));
         }
     }
 
-    /// Whether the last attempt of the activity made no progress.
-    pub(crate) fn is_failing(&self, activity: Activity, id: PartitionId) -> bool {
+    /// Whether the last attempt of the work made no progress.
+    pub(crate) fn is_failing(&self, kind: StallKind, id: PartitionId) -> bool {
         let failing = self.failing.borrow();
-        let history = failing.get(&(activity, id));
+        let history = failing.get(&(kind, id));
         history.is_some_and(|history| !history.is_abandoned(clock::monotonic()))
     }
 
-    /// Whether the activity has made no progress for several seconds.
-    pub(crate) fn is_stalled(&self, activity: Activity, id: PartitionId) -> bool {
-        self.is_failing(activity, id) && self.failing.borrow()[&(activity, id)].is_stalled()
+    /// Whether the work has made no progress for several seconds.
+    pub(crate) fn is_stalled(&self, kind: StallKind, id: PartitionId) -> bool {
+        self.is_failing(kind, id) && self.failing.borrow()[&(kind, id)].is_stalled()
     }
 
-    /// The number of stalled partitions for each of [`Activity::ALL`].
-    pub(crate) fn counts(&self) -> [usize; Activity::ALL.len()] {
+    /// The number of stalled partitions for each of [`StallKind::ALL`].
+    pub(crate) fn counts(&self) -> [usize; StallKind::ALL.len()] {
         let now = clock::monotonic();
-        let mut counts = [0; Activity::ALL.len()];
-        for ((activity, _), history) in self.failing.borrow().iter() {
+        let mut counts = [0; StallKind::ALL.len()];
+        for ((kind, _), history) in self.failing.borrow().iter() {
             if history.is_stalled() && !history.is_abandoned(now) {
-                counts[*activity as usize] += 1;
+                counts[*kind as usize] += 1;
             }
         }
         counts

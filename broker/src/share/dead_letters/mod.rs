@@ -30,7 +30,7 @@ use crate::coordinator_runtime::{key, partition_name};
 use crate::partition::Partition;
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
-use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::stalls::{StallDetail, StallKind};
 
 /// The number of batches that a shard builds or sends for one broker at a time.
 const IN_FLIGHT_MAX: usize = 4;
@@ -220,12 +220,12 @@ impl<'a> Writer<'a> {
             cause: &format!("the dead letters of share group {group:?} are not written: {cause}"),
         };
         let stalls = &self.shard.stalls;
-        stalls.report(Activity::DeadLetter, self.stall_id(), detail)
+        stalls.report(StallKind::DeadLetter, self.stall_id(), detail)
     }
 
     fn clear_stall(&self) {
         let stalls = &self.shard.stalls;
-        stalls.clear(Activity::DeadLetter, self.stall_id());
+        stalls.clear(StallKind::DeadLetter, self.stall_id());
     }
 
     /// Includes the group, so that the progress of one group does not hide the stall of another.
