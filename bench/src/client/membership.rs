@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::ResponseError;
-use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::codec::DecodeError;
+use protocol::embedded;
 use protocol::error_code::ErrorCode;
 use protocol::messages::data::consumer_protocol_assignment::TopicPartition;
 use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -123,7 +124,7 @@ impl Member {
             protocol_type: PROTOCOL_TYPE.to_owned(),
             protocols: vec![JoinGroupRequestProtocol {
                 name: PROTOCOL.to_owned(),
-                metadata: versioned(&subscription),
+                metadata: embedded::encode(&subscription, FORMAT),
             }],
             ..JoinGroupRequest::default()
         };
@@ -165,7 +166,7 @@ impl Member {
         if let Err(refusal) = ResponseError::check(response.error_code) {
             return Ok(Err(refusal));
         }
-        let assigned = decode_assignment(response.assignment, topics);
+        let assigned = decode_assignment(&response.assignment, topics);
         let assigned = assigned.map_err(|source| MembershipError::Unreadable {
             group: self.group.clone(),
             source,
@@ -383,7 +384,7 @@ fn assignments(members: &[&str], topics: &[Topic]) -> Vec<SyncGroupRequestAssign
         };
         SyncGroupRequestAssignment {
             member_id,
-            assignment: versioned(&assignment),
+            assignment: embedded::encode(&assignment, FORMAT),
         }
     };
     assign_ranges(members, topics)
@@ -392,24 +393,14 @@ fn assignments(members: &[&str], topics: &[Topic]) -> Vec<SyncGroupRequestAssign
         .collect()
 }
 
-/// Encodes a message with the version prefix that the consumer protocol uses.
-fn versioned<M: Message>(message: &M) -> Bytes {
-    let mut writer = Writer::new();
-    writer.i16(FORMAT);
-    message.encode(&mut writer, FORMAT);
-    writer.freeze()
-}
-
 fn decode_assignment(
-    assignment: Bytes,
+    assignment: &Bytes,
     topics: &[Topic],
 ) -> Result<Vec<PartitionKey>, DecodeError> {
     if assignment.is_empty() {
         return Ok(Vec::new());
     }
-    let mut reader = Reader::new(assignment);
-    let version = reader.i16()?.min(ConsumerProtocolAssignment::VERSIONS.max);
-    let assignment = ConsumerProtocolAssignment::decode(&mut reader, version)?;
+    let assignment: ConsumerProtocolAssignment = embedded::decode(assignment)?;
     let mut partitions = Vec::new();
     for assigned in assignment.assigned_partitions {
         let topic_index = topics.iter().position(|topic| topic.name == assigned.topic);
@@ -449,7 +440,7 @@ mod tests {
         let assigned = assignments(&["m2", "m1", "m3"], &topics);
         let mut all = Vec::new();
         for (assignment, expected) in assigned.into_iter().zip([3 + 1, 2 + 1, 2]) {
-            let member_partitions = decode_assignment(assignment.assignment, &topics).unwrap();
+            let member_partitions = decode_assignment(&assignment.assignment, &topics).unwrap();
             assert_eq!(
                 member_partitions.len(),
                 expected,
@@ -468,8 +459,12 @@ mod tests {
     fn a_surplus_member_gets_no_partitions() {
         let topics = [topic("a", 1)];
         let assigned = assignments(&["m1", "m2"], &topics);
-        let second = decode_assignment(assigned[1].assignment.clone(), &topics).unwrap();
+        let second = decode_assignment(&assigned[1].assignment, &topics).unwrap();
         assert!(second.is_empty());
-        assert!(decode_assignment(Bytes::new(), &topics).unwrap().is_empty());
+        assert!(
+            decode_assignment(&Bytes::new(), &topics)
+                .unwrap()
+                .is_empty()
+        );
     }
 }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use host::proc_text::{TICKS_PER_SECOND, TaskStat};
 use serde::{Deserialize, Serialize};
 
 use super::now;
-use super::process::TICKS_PER_SECOND;
 
 /// The flag of a kernel thread in /proc/PID/stat.
 const PF_KTHREAD: u64 = 0x0020_0000;
@@ -55,7 +55,7 @@ impl MachineSample {
         sample.idle_broker_cores = idle_times(
             &broker_pids
                 .iter()
-                .flat_map(|pid| allowed_cores(*pid))
+                .flat_map(|pid| host::cores::allowed_to(*pid).unwrap_or_default())
                 .collect(),
         );
         sample.broker_threads = threads.filter_map(|task| cpu_time(task, 0)).collect();
@@ -126,24 +126,13 @@ fn column(line: &str, index: usize) -> Option<u64> {
     line.split_whitespace().nth(index)?.parse().ok()
 }
 
-fn allowed_cores(pid: u32) -> Vec<u64> {
-    let status = read(format!("/proc/{pid}/status"));
-    let mut lines = status.lines();
-    let list = lines.find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
-    let ranges = list.unwrap_or_default().split(',').filter_map(|range| {
-        let (first, last) = range.split_once('-').unwrap_or((range, range));
-        Some(column(first, 0)?..=column(last, 0)?)
-    });
-    ranges.flatten().collect()
-}
-
-fn idle_times(cores: &BTreeSet<u64>) -> Seconds {
+fn idle_times(cores: &BTreeSet<usize>) -> Seconds {
     let of_core = |line: &str| {
         let (core, times) = line.strip_prefix("cpu")?.split_once(' ')?;
         let (idle, io_wait) = (column(times, 3)?, column(times, 4)?);
         let seconds = (idle + io_wait) as f64 / TICKS_PER_SECOND;
         cores
-            .contains(&column(core, 0)?)
+            .contains(&core.parse().ok()?)
             .then(|| (core.into(), seconds))
     };
     read("/proc/stat").lines().filter_map(of_core).collect()
@@ -151,11 +140,9 @@ fn idle_times(cores: &BTreeSet<u64>) -> Seconds {
 
 /// The CPU time of a task that has these flags.
 fn cpu_time(task: PathBuf, wanted_flags: u64) -> Option<(PathBuf, f64)> {
-    let stat = read(task.join("stat"));
-    let (_, fields) = stat.rsplit_once(')')?;
-    let (flags, user, system) = (column(fields, 6)?, column(fields, 11)?, column(fields, 12)?);
-    let seconds = (user + system) as f64 / TICKS_PER_SECOND;
-    (flags & wanted_flags == wanted_flags).then_some((task, seconds))
+    let stat = TaskStat::parse(&read(task.join("stat")))?;
+    let seconds = stat.user_seconds + stat.system_seconds;
+    (stat.flags & wanted_flags == wanted_flags).then_some((task, seconds))
 }
 
 /// The time during which a block device had requests in flight.

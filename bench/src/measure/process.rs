@@ -1,15 +1,12 @@
-//! The cumulative resource usage of a process, read from /proc. Shell around pure parsing. CPU time
-//! comes in ticks of 10 ms.
+//! The cumulative resource usage of a process, read from /proc. Shell. CPU time comes in ticks of 10 ms.
 
 use std::fs;
 use std::io;
 use std::iter::Sum;
 use std::ops::{Add, Sub};
 
+use host::proc_text::{TaskStat, kib_as_bytes, number};
 use serde::{Deserialize, Serialize};
-
-/// What `sysconf(_SC_CLK_TCK)` is on every Linux.
-pub(super) const TICKS_PER_SECOND: f64 = 100.0;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cost {
@@ -43,36 +40,26 @@ impl Cost {
     /// The process does not exist, or belongs to another user.
     pub(crate) fn of(pid: u32) -> io::Result<Self> {
         let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}"));
-        let mut cost = Self::default();
-        cost.parse_stat(&read("stat")?);
+        let field = |text: &str, name| number(text, name).unwrap_or(0);
+        let stat = TaskStat::parse(&read("stat")?).unwrap_or_default();
         let status = read("status")?;
-        cost.rss_bytes = field(&status, "VmRSS:") * 1024;
-        cost.peak_rss_bytes = field(&status, "VmHWM:") * 1024;
         // This file is unreadable for another user's process.
         let io = read("io").unwrap_or_default();
-        cost.read_bytes = field(&io, "read_bytes:");
-        cost.written_bytes = field(&io, "write_bytes:");
+        let mut cost = Self {
+            user_seconds: stat.user_seconds,
+            system_seconds: stat.system_seconds,
+            rss_bytes: kib_as_bytes(&status, "VmRSS").unwrap_or(0),
+            peak_rss_bytes: kib_as_bytes(&status, "VmHWM").unwrap_or(0),
+            read_bytes: field(&io, "read_bytes"),
+            written_bytes: field(&io, "write_bytes"),
+            ..Self::default()
+        };
         for thread in fs::read_dir(format!("/proc/{pid}/task"))?.flatten() {
             let status = fs::read_to_string(thread.path().join("status")).unwrap_or_default();
-            cost.voluntary_switches += field(&status, "voluntary_ctxt_switches:");
-            cost.involuntary_switches += field(&status, "nonvoluntary_ctxt_switches:");
+            cost.voluntary_switches += field(&status, "voluntary_ctxt_switches");
+            cost.involuntary_switches += field(&status, "nonvoluntary_ctxt_switches");
         }
         Ok(cost)
-    }
-
-    fn parse_stat(&mut self, stat: &str) {
-        // After the name, which may contain any character, state is the first field, user time the
-        // 12th.
-        let after_name = stat
-            .rsplit_once(')')
-            .map_or("", |(_, after_name)| after_name);
-        let mut times = after_name.split_whitespace().skip(11);
-        let mut seconds = || {
-            let ticks = times.next().and_then(|field| field.parse::<u32>().ok());
-            f64::from(ticks.unwrap_or(0)) / TICKS_PER_SECOND
-        };
-        self.user_seconds = seconds();
-        self.system_seconds = seconds();
     }
 }
 
@@ -123,26 +110,9 @@ impl Sum for Cost {
     }
 }
 
-/// The number after a line's name; 0 when there is none.
-fn field(text: &str, name: &str) -> u64 {
-    let mut lines = text.lines();
-    let value = lines.find_map(|line| line.strip_prefix(name));
-    let number = value.and_then(|value| value.split_whitespace().next());
-    number.and_then(|number| number.parse().ok()).unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_stat_line_is_read_whatever_the_name_holds() {
-        let mut cost = Cost::default();
-        cost.parse_stat("7 (a) b) S 1 7 7 0 -1 4194304 1 2 3 4 250 150 0 0 20 0 3 0");
-        assert_eq!((cost.user_seconds, cost.system_seconds), (2.5, 1.5));
-        cost.parse_stat("nothing");
-        assert_eq!(cost.cpu_seconds(), 0.0);
-    }
 
     #[test]
     fn usage_is_read_for_this_process_and_fails_for_a_missing_one() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use host::proc_text::{field, kib_as_bytes, number};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -34,21 +35,18 @@ impl Environment {
         let status = text("/proc/self/status").unwrap_or_default();
         let memory = text("/proc/meminfo").unwrap_or_default();
         let throttled = text("/sys/fs/cgroup/cpu.stat").unwrap_or_default();
-        let number = |text: &str, name: &str| {
-            let value = field(text, name).unwrap_or_default();
-            let digits = value.split_whitespace().next().unwrap_or_default().parse();
-            digits.unwrap_or(0_u64)
-        };
         Self {
             kernel: text("/proc/sys/kernel/osrelease").unwrap_or_default(),
-            processor: field(&cpus, "model name").unwrap_or_default(),
+            processor: field(&cpus, "model name").unwrap_or_default().to_owned(),
             cores: std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
-            memory_bytes: number(&memory, "MemTotal") * 1024,
+            memory_bytes: kib_as_bytes(&memory, "MemTotal").unwrap_or(0),
             governor: text("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"),
-            allowed_cores: field(&status, "Cpus_allowed_list").unwrap_or_default(),
+            allowed_cores: field(&status, "Cpus_allowed_list")
+                .unwrap_or_default()
+                .to_owned(),
             cgroup_cpu_max: text("/sys/fs/cgroup/cpu.max"),
             cgroup_memory_max: text("/sys/fs/cgroup/memory.max"),
-            cgroup_throttled: number(&throttled, "nr_throttled"),
+            cgroup_throttled: number(&throttled, "nr_throttled").unwrap_or(0),
             clock_source: text("/sys/devices/system/clocksource/clocksource0/current_clocksource"),
             load_average: text("/proc/loadavg").unwrap_or_default(),
         }
@@ -77,13 +75,6 @@ impl Environment {
     }
 }
 
-/// The value after a line's name and its colon or space.
-fn field(text: &str, name: &str) -> Option<String> {
-    let line = text.lines().find(|line| line.starts_with(name))?;
-    let value = line[name.len()..].trim_start_matches([' ', '\t', ':']);
-    Some(value.trim().to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,6 +84,5 @@ mod tests {
         let environment = Environment::read();
         assert!(environment.cores > 0 && environment.memory_bytes > 1 << 20);
         assert!(!environment.kernel.is_empty());
-        assert_eq!(field("a\t: b c\nd: e", "a").as_deref(), Some("b c"));
     }
 }

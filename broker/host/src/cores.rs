@@ -7,6 +7,7 @@ use std::io;
 use std::path::Path;
 use std::thread;
 
+use crate::proc_text;
 use crate::system;
 use crate::topology::{self, Cpu};
 
@@ -18,6 +19,14 @@ pub fn allowed() -> io::Result<Vec<usize>> {
     read("/proc/self/status")
 }
 
+/// Cores that another process may run on.
+///
+/// # Errors
+/// The process does not exist.
+pub fn allowed_to(pid: u32) -> io::Result<Vec<usize>> {
+    read(&format!("/proc/{pid}/status"))
+}
+
 /// Cores that the calling thread may run on.
 #[cfg(test)]
 pub(crate) fn allowed_to_this_thread() -> io::Result<Vec<usize>> {
@@ -26,10 +35,8 @@ pub(crate) fn allowed_to_this_thread() -> io::Result<Vec<usize>> {
 
 fn read(status: &str) -> io::Result<Vec<usize>> {
     let text = fs::read_to_string(status)?;
-    let list = text
-        .lines()
-        .find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
-    list.and_then(parse_list)
+    proc_text::field(&text, "Cpus_allowed_list")
+        .and_then(parse_list)
         .filter(|cores| !cores.is_empty())
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "no list of allowed cores"))
 }

@@ -18,6 +18,7 @@ pub mod logging;
 pub mod memory;
 pub mod owner;
 pub mod ports;
+pub mod proc_text;
 pub mod process_metrics;
 pub mod random;
 pub mod resolver;

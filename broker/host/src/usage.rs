@@ -3,9 +3,7 @@
 use std::fs;
 
 use crate::memory::{self, Pressure, Usage};
-
-/// `USER_HZ`, the same on every machine that Linux runs on today.
-const TICKS_PER_SECOND: f64 = 100.0;
+use crate::proc_text::{TaskStat, kib_as_bytes, number};
 
 #[derive(Debug)]
 pub struct ProcessUsage {
@@ -25,37 +23,17 @@ impl ProcessUsage {
     pub fn read() -> Self {
         let [stat, status, io] = ["stat", "status", "io"]
             .map(|file| fs::read_to_string(format!("/proc/self/{file}")).unwrap_or_default());
-        let field = |text: &str, name| {
-            text.lines()
-                .find_map(|line| {
-                    line.strip_prefix(name)?
-                        .split_whitespace()
-                        .next()?
-                        .parse()
-                        .ok()
-                })
-                .unwrap_or(0.0)
-        };
-        let user_and_system = stat
-            .rsplit(')')
-            .next()
-            .unwrap_or_default()
-            .split_whitespace()
-            .skip(11)
-            .take(2);
+        let stat = TaskStat::parse(&stat).unwrap_or_default();
         Self {
-            cpu_seconds: user_and_system
-                .filter_map(|ticks| ticks.parse::<f64>().ok())
-                .sum::<f64>()
-                / TICKS_PER_SECOND,
+            cpu_seconds: stat.user_seconds + stat.system_seconds,
             descriptors: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count) as f64,
             descriptors_max: runtime::ring::descriptors_max() as f64,
-            resident_bytes: field(&status, "VmRSS:") * 1024.0,
+            resident_bytes: kib_as_bytes(&status, "VmRSS").unwrap_or(0) as f64,
             memory_bytes: memory::bytes().unwrap_or(0) as f64,
             memory: memory::usage(),
             memory_pressure: memory::pressure(),
-            read_bytes: field(&io, "read_bytes:"),
-            written_bytes: field(&io, "write_bytes:"),
+            read_bytes: number(&io, "read_bytes").unwrap_or(0) as f64,
+            written_bytes: number(&io, "write_bytes").unwrap_or(0) as f64,
         }
     }
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use runtime::extent::system_page_bytes;
 
 use crate::cgroup;
+use crate::proc_text::{kib_as_bytes, number};
 
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
 const RESERVE_DIVISOR: u64 = 8;
@@ -91,7 +92,7 @@ impl Gauges {
     }
 
     pub(super) fn resident_bytes(&self) -> Option<u64> {
-        kib_field(&read_again(self.status.as_ref()?)?, "RssAnon:")
+        kib_as_bytes(&read_again(self.status.as_ref()?)?, "RssAnon")
     }
 
     pub(super) fn sample(&self) -> SystemSample {
@@ -102,9 +103,9 @@ impl Gauges {
         let (mut socket_bytes, mut socket_share, mut socket_spare) = (None, u64::MAX, i64::MAX);
         for (limit, stat) in &self.cgroups {
             let text = read_again(stat).unwrap_or_default();
-            let sockets = field(&text, "sock");
+            let sockets = number(&text, "sock");
             let names = sockets.map_or(UNRECLAIMABLE_V1, |_| UNRECLAIMABLE_V2);
-            let used: u64 = names.iter().filter_map(|name| field(&text, name)).sum();
+            let used: u64 = names.iter().filter_map(|name| number(&text, name)).sum();
             spare_bytes = spare_bytes.min(spare((*limit, limit.saturating_sub(used))));
             if sockets.is_some() {
                 let usable = limit - limit / SOCKET_RESERVE_DIVISOR;
@@ -129,7 +130,7 @@ impl Gauges {
     /// The total and the available bytes.
     fn machine(&self) -> Option<(u64, u64)> {
         let text = read_again(self.meminfo.as_ref()?)?;
-        kib_field(&text, "MemTotal:").zip(kib_field(&text, "MemAvailable:"))
+        kib_as_bytes(&text, "MemTotal").zip(kib_as_bytes(&text, "MemAvailable"))
     }
 
     /// Parses a line such as `TCP: inuse 4 orphan 0 tw 0 alloc 9 mem 3`, which counts pages.
@@ -156,9 +157,9 @@ fn bytes_below(root: &Path) -> Option<u64> {
 }
 
 fn machine_bytes(root: &Path) -> Option<u64> {
-    kib_field(
+    kib_as_bytes(
         &fs::read_to_string(root.join("proc/meminfo")).ok()?,
-        "MemTotal:",
+        "MemTotal",
     )
 }
 
@@ -176,18 +177,6 @@ fn cgroup_limits(root: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
             };
             Some((LIMIT_FILES.into_iter().filter_map(read).min()?, directory))
         })
-}
-
-/// Parses a line such as `MemTotal:  24685568 kB`, and returns bytes.
-fn kib_field(text: &str, name: &str) -> Option<u64> {
-    field(text, name)?.checked_mul(1024)
-}
-
-fn field(text: &str, name: &str) -> Option<u64> {
-    let rest = text
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix([' ', '\t']))?;
-    rest.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(test)]
