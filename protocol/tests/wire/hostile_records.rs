@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use crate::message_encoder::{Entry, framed};
+use crate::random::Random;
 use bytes::Bytes;
 use protocol::codec::{Message, Writer};
 use protocol::fetch::FetchRequest;
@@ -21,30 +22,12 @@ fn peak_of<T>(work: impl FnOnce() -> T) -> usize {
     crate::allocation::peak_of(work).1
 }
 
-struct Dice(u64);
-
-impl Dice {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    fn below(&mut self, limit: usize) -> usize {
-        usize::try_from(self.next() % limit.max(1) as u64).unwrap()
-    }
-
-    fn byte(&mut self) -> u8 {
-        self.next().to_le_bytes()[0]
-    }
-
+impl Random {
     /// Corrupts the bytes at one to four positions.
     fn corrupt(&mut self, bytes: &mut Vec<u8>) {
         const NUMBERS: [i32; 8] = [-1, -2, 0, 1, i32::MIN, i32::MAX, 0x00ff_ffff, 1_000_000];
         for _ in 0..=self.below(4) {
-            let at = self.below(bytes.len());
+            let at = self.below(bytes.len().max(1));
             match self.below(6) {
                 0 => bytes.truncate(at),
                 1 => bytes.insert(at, self.byte()),
@@ -68,10 +51,10 @@ const CAP: usize = 1 << 20;
 const CODEC_BYTES: usize = 24 << 20;
 const SMALL_BYTES: usize = 64 << 10;
 
-fn batch(dice: &mut Dice) -> Vec<u8> {
+fn batch(random: &mut Random) -> Vec<u8> {
     let options = BatchOptions {
-        compression: Compression::ALL[dice.below(5)],
-        is_control: dice.below(8) == 0,
+        compression: Compression::ALL[random.below(5)],
+        is_control: random.below(8) == 0,
         ..BatchOptions::default()
     };
     if options.is_control {
@@ -83,8 +66,8 @@ fn batch(dice: &mut Dice) -> Vec<u8> {
         return control.to_batch(1_000, options).to_vec();
     }
     let mut builder = BatchBuilder::new(options);
-    for _ in 0..=dice.below(20) {
-        let value = vec![dice.byte(); dice.below(200)];
+    for _ in 0..=random.below(20) {
+        let value = vec![random.byte(); random.below(200)];
         builder.append(1_000, Some(b"key"), Some(&value), &[]);
     }
     builder.build().to_vec()
@@ -119,13 +102,13 @@ fn read_batch(bytes: &[u8]) {
     }
 }
 
-fn fuzz_batch(dice: &mut Dice) {
-    let mut bytes = batch(dice);
-    if dice.below(4) == 0 {
-        bytes.extend(batch(dice));
+fn fuzz_batch(random: &mut Random) {
+    let mut bytes = batch(random);
+    if random.below(4) == 0 {
+        bytes.extend(batch(random));
     }
-    dice.corrupt(&mut bytes);
-    if let (Ok(header), true) = (BatchHeader::parse(&bytes), dice.below(4) > 0) {
+    random.corrupt(&mut bytes);
+    if let (Ok(header), true) = (BatchHeader::parse(&bytes), random.below(4) > 0) {
         // with a right CRC the corruption reaches the deeper checks
         set_max_timestamp(&mut bytes, header.timestamp_type(), header.max_timestamp);
     }
@@ -137,9 +120,9 @@ fn fuzz_batch(dice: &mut Dice) {
     );
 }
 
-fn fuzz_codec(dice: &mut Dice) {
-    let mut bytes = batch(dice);
-    dice.corrupt(&mut bytes);
+fn fuzz_codec(random: &mut Random) {
+    let mut bytes = batch(random);
+    random.corrupt(&mut bytes);
     for codec in Compression::ALL {
         let peak = peak_of(|| decompress(codec, bytes.get(61..).unwrap_or_default(), CAP));
         assert!(
@@ -151,35 +134,35 @@ fn fuzz_codec(dice: &mut Dice) {
 
 /// Entries, some of them wrappers. Corruption inside an entry gets a right CRC, and so reaches the deeper
 /// checks.
-fn message_set(dice: &mut Dice, magic: u8, depth: usize) -> Vec<u8> {
+fn message_set(random: &mut Random, magic: u8, depth: usize) -> Vec<u8> {
     let mut set = Vec::new();
     let mut offset = 0;
-    for _ in 0..=dice.below(3) {
-        offset += i64::from(dice.byte() % 16);
-        let value = vec![dice.byte(); dice.below(200)];
+    for _ in 0..=random.below(3) {
+        offset += i64::from(random.byte() % 16);
+        let value = vec![random.byte(); random.below(200)];
         let entry = Entry {
             offset,
-            magic: magic ^ u8::from(dice.below(32) == 0),
-            attributes: dice.byte() & 0b1000,
+            magic: magic ^ u8::from(random.below(32) == 0),
+            attributes: random.byte() & 0b1000,
             timestamp: 1_000,
             key: Some(b"key"),
             value: Some(&value),
         };
-        let mut bytes = if dice.below(2 + 30 * depth) == 0 {
-            let codec = Compression::ALL[1 + dice.below(4)];
-            entry.wrap(codec, &message_set(dice, magic, depth + 1))
+        let mut bytes = if random.below(2 + 30 * depth) == 0 {
+            let codec = Compression::ALL[1 + random.below(4)];
+            entry.wrap(codec, &message_set(random, magic, depth + 1))
         } else {
             entry.encode()
         };
-        if dice.below(6) == 0 {
+        if random.below(6) == 0 {
             let mut body = bytes.split_off(16);
-            dice.corrupt(&mut body);
+            random.corrupt(&mut body);
             bytes = framed(offset, &body);
         }
         set.extend(bytes);
     }
-    if dice.below(4) == 0 {
-        dice.corrupt(&mut set);
+    if random.below(4) == 0 {
+        random.corrupt(&mut set);
     }
     set
 }
@@ -212,9 +195,9 @@ fn convert_message_set(set: &[u8]) {
     }
 }
 
-fn fuzz_message_set(dice: &mut Dice) {
-    let magic = dice.byte() & 1;
-    let set = message_set(dice, magic, 0);
+fn fuzz_message_set(random: &mut Random) {
+    let magic = random.byte() & 1;
+    let set = message_set(random, magic, 0);
     let peak = peak_of(|| convert_message_set(&set));
     assert!(
         peak <= 4 * CAP + CODEC_BYTES,
@@ -251,27 +234,27 @@ fn encoded(message: &impl Message, version: i16) -> Vec<u8> {
     writer.freeze().to_vec()
 }
 
-fn fuzz_produce(dice: &mut Dice) {
-    let version = i16::try_from(dice.below(14)).unwrap();
+fn fuzz_produce(random: &mut Random) {
+    let version = i16::try_from(random.below(14)).unwrap();
     let topic = produce_request::TopicProduceData {
         name: "topic".to_owned(),
         topic_id: Uuid::from_u128(7),
         partition_data: vec![
             produce_request::PartitionProduceData {
                 index: 3,
-                records: Some(vec![5; dice.below(100)].into()),
+                records: Some(vec![5; random.below(100)].into()),
             };
-            dice.below(4)
+            random.below(4)
         ],
     };
     let request = produce_request::ProduceRequest {
         transactional_id: (version >= 3).then(|| "txn".to_owned()),
         acks: -1,
         timeout_ms: 1_000,
-        topic_data: vec![topic; dice.below(4)],
+        topic_data: vec![topic; random.below(4)],
     };
     let mut bytes = encoded(&request, version);
-    dice.corrupt(&mut bytes);
+    random.corrupt(&mut bytes);
     let body = Bytes::from(bytes);
     let peak = peak_of(|| ProduceRequest::parse(body.clone(), version));
     assert!(
@@ -291,17 +274,17 @@ fn fuzz_produce(dice: &mut Dice) {
     request.write_response(&mut Writer::new(), version, &outcomes, &[], 0);
 }
 
-fn fuzz_fetch(dice: &mut Dice) {
-    let version = 4 + i16::try_from(dice.below(15)).unwrap();
+fn fuzz_fetch(random: &mut Random) {
+    let version = 4 + i16::try_from(random.below(15)).unwrap();
     let request = fetch_request::FetchRequest {
         cluster_id: Some("cluster".to_owned()),
         topics: vec![
             fetch_request::FetchTopic {
                 topic: "topic".to_owned(),
                 topic_id: Uuid::from_u128(7),
-                partitions: vec![Default::default(); dice.below(5)],
+                partitions: vec![Default::default(); random.below(5)],
             };
-            dice.below(4)
+            random.below(4)
         ],
         forgotten_topics_data: vec![
             fetch_request::ForgottenTopic {
@@ -309,13 +292,13 @@ fn fuzz_fetch(dice: &mut Dice) {
                 topic_id: Uuid::from_u128(8),
                 partitions: vec![1, 2, 3],
             };
-            dice.below(3)
+            random.below(3)
         ],
         rack_id: "rack".to_owned(),
         ..Default::default()
     };
     let mut bytes = encoded(&request, version);
-    dice.corrupt(&mut bytes);
+    random.corrupt(&mut bytes);
     let body = Bytes::from(bytes);
     let peak = peak_of(|| FetchRequest::parse(body.clone(), version));
     assert!(
@@ -378,12 +361,12 @@ fn hostile_bytes_cost_little_and_break_nothing() {
     let (start, limit) = (Instant::now(), Duration::from_secs(seconds));
     let mut rounds = 0;
     while start.elapsed() < limit {
-        let dice = &mut Dice(rounds);
-        fuzz_batch(dice);
-        fuzz_codec(dice);
-        fuzz_message_set(dice);
-        fuzz_produce(dice);
-        fuzz_fetch(dice);
+        let random = &mut Random::new(rounds);
+        fuzz_batch(random);
+        fuzz_codec(random);
+        fuzz_message_set(random);
+        fuzz_produce(random);
+        fuzz_fetch(random);
         rounds += 1;
     }
     println!("{rounds} rounds in {seconds} s");

@@ -16,24 +16,12 @@ use protocol::produce::{ProduceOutcome, ProduceRequest};
 use protocol::records::{RecordFault, RecordFaultKind};
 use protocol::types::Uuid;
 
+use crate::random::Random;
+
 const SEEDS: u64 = 60;
 
-/// Reproducible numbers (splitmix64).
-struct Dice(u64);
-
-impl Dice {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    fn below(&mut self, limit: usize) -> usize {
-        usize::try_from(self.next() % limit as u64).unwrap()
-    }
-
+/// The values of these requests and responses.
+impl Random {
     fn coin(&mut self) -> bool {
         self.below(2) == 0
     }
@@ -58,9 +46,9 @@ impl Dice {
             .collect()
     }
 
-    fn bytes(&mut self, length_max: usize) -> Bytes {
+    fn payload(&mut self, length_max: usize) -> Bytes {
         let length = self.below(length_max + 1);
-        (0..length).map(|_| self.next().to_le_bytes()[0]).collect()
+        self.bytes(length).into()
     }
 
     fn some<T>(&mut self, value: impl FnOnce(&mut Self) -> T) -> Option<T> {
@@ -105,17 +93,17 @@ fn topic_ref(name: &str, id: Uuid, version: i16) -> TopicRef {
     }
 }
 
-fn random_produce(dice: &mut Dice) -> produce_request::ProduceRequest {
+fn random_produce(random: &mut Random) -> produce_request::ProduceRequest {
     produce_request::ProduceRequest {
-        transactional_id: dice.some(|dice| dice.text(20)),
-        acks: [0, 1, -1, 7][dice.below(4)],
-        timeout_ms: dice.i32(),
-        topic_data: dice.list(4, |dice| produce_request::TopicProduceData {
-            name: dice.text(30),
-            topic_id: dice.uuid(),
-            partition_data: dice.list(5, |dice| produce_request::PartitionProduceData {
-                index: dice.i32(),
-                records: dice.some(|dice| dice.bytes(300)),
+        transactional_id: random.some(|random| random.text(20)),
+        acks: [0, 1, -1, 7][random.below(4)],
+        timeout_ms: random.i32(),
+        topic_data: random.list(4, |random| produce_request::TopicProduceData {
+            name: random.text(30),
+            topic_id: random.uuid(),
+            partition_data: random.list(5, |random| produce_request::PartitionProduceData {
+                index: random.i32(),
+                records: random.some(|random| random.payload(300)),
             }),
         }),
     }
@@ -136,7 +124,7 @@ fn one_partition(records: Option<Bytes>) -> produce_request::ProduceRequest {
 fn produce_requests_of_every_version_are_parsed_alike() {
     for version in 3..=13 {
         for seed in 0..SEEDS {
-            let sent = random_produce(&mut Dice(seed));
+            let sent = random_produce(&mut Random::new(seed));
             let body = encoded(&sent, version);
             assert_eq!(
                 through_oracle::<oracle::ProduceRequest>(&body, version),
@@ -184,7 +172,7 @@ fn trailing_bytes_of_a_request_are_ignored() {
     let longer = Bytes::from([body.as_ref(), &[9; 5]].concat());
     let partitions = |body| ProduceRequest::parse(body, 13).unwrap().partitions;
     assert_eq!(partitions(longer), partitions(body));
-    let body = encoded(&random_fetch(&mut Dice(5)), 18);
+    let body = encoded(&random_fetch(&mut Random::new(5)), 18);
     let longer = Bytes::from([body.as_ref(), &[9; 5]].concat());
     assert_eq!(
         FetchRequest::parse(longer, 18),
@@ -202,34 +190,34 @@ fn unserved_versions_are_rejected() {
     }
 }
 
-fn random_endpoints(dice: &mut Dice) -> Vec<NodeEndpoint> {
-    dice.list(3, |dice| NodeEndpoint {
-        node_id: dice.i32(),
-        host: dice.text(20),
-        port: dice.i32(),
-        rack: dice.some(|dice| dice.text(5)),
+fn random_endpoints(random: &mut Random) -> Vec<NodeEndpoint> {
+    random.list(3, |random| NodeEndpoint {
+        node_id: random.i32(),
+        host: random.text(20),
+        port: random.i32(),
+        rack: random.some(|random| random.text(5)),
     })
 }
 
-fn random_leader(dice: &mut Dice) -> Option<LeaderHint> {
-    dice.some(|dice| LeaderHint {
-        leader_id: dice.i32(),
-        leader_epoch: dice.i32(),
+fn random_leader(random: &mut Random) -> Option<LeaderHint> {
+    random.some(|random| LeaderHint {
+        leader_id: random.i32(),
+        leader_epoch: random.i32(),
     })
 }
 
-fn random_produce_outcome(dice: &mut Dice) -> ProduceOutcome {
+fn random_produce_outcome(random: &mut Random) -> ProduceOutcome {
     ProduceOutcome {
-        error_code: dice.code(),
-        base_offset: dice.i64(),
-        log_append_time_ms: dice.i64(),
-        log_start_offset: dice.i64(),
-        record_errors: dice.list(3, |dice| RecordFault {
-            index: dice.i32(),
+        error_code: random.code(),
+        base_offset: random.i64(),
+        log_append_time_ms: random.i64(),
+        log_start_offset: random.i64(),
+        record_errors: random.list(3, |random| RecordFault {
+            index: random.i32(),
             kind: RecordFaultKind::NoKey,
         }),
-        error_message: dice.some(|dice| dice.text(40)),
-        current_leader: random_leader(dice),
+        error_message: random.some(|random| random.text(40)),
+        current_leader: random_leader(random),
     }
 }
 
@@ -272,14 +260,14 @@ fn expected_outcome(
 fn produce_responses_of_every_version_are_read_alike() {
     for version in 3..=13 {
         for seed in 0..SEEDS {
-            let mut dice = Dice(seed);
-            let sent = random_produce(&mut dice);
+            let mut random = Random::new(seed);
+            let sent = random_produce(&mut random);
             let request = ProduceRequest::parse(encoded(&sent, version), version).unwrap();
             let count = request.partitions.len();
             let outcomes: Vec<_> = (0..count)
-                .map(|_| random_produce_outcome(&mut dice))
+                .map(|_| random_produce_outcome(&mut random))
                 .collect();
-            let endpoints = random_endpoints(&mut dice);
+            let endpoints = random_endpoints(&mut random);
             let mut writer = Writer::new();
             request.write_response(&mut writer, version, &outcomes, &endpoints, 77);
             let body = writer.freeze();
@@ -341,43 +329,43 @@ fn produce_responses_before_version_3_have_the_old_fields_only() {
     );
 }
 
-fn random_fetch(dice: &mut Dice) -> fetch_request::FetchRequest {
+fn random_fetch(random: &mut Random) -> fetch_request::FetchRequest {
     fetch_request::FetchRequest {
-        cluster_id: dice.some(|dice| dice.text(10)),
-        replica_id: dice.i32(),
+        cluster_id: random.some(|random| random.text(10)),
+        replica_id: random.i32(),
         replica_state: fetch_request::ReplicaState {
-            replica_id: dice.i32(),
-            replica_epoch: dice.i64(),
+            replica_id: random.i32(),
+            replica_epoch: random.i64(),
         },
-        max_wait_ms: dice.i32(),
-        min_bytes: dice.i32(),
-        max_bytes: dice.i32(),
-        isolation_level: i8::from(dice.coin()),
-        session_id: dice.i32(),
-        session_epoch: dice.i32(),
-        topics: dice.list(4, |dice| fetch_request::FetchTopic {
-            topic: dice.text(30),
-            topic_id: dice.uuid(),
-            partitions: dice.list(5, |dice| fetch_request::FetchPartition {
-                partition: dice.i32(),
-                current_leader_epoch: dice.i32(),
-                fetch_offset: dice.i64(),
-                last_fetched_epoch: dice.i32(),
-                log_start_offset: dice.i64(),
-                partition_max_bytes: dice.i32(),
-                replica_directory_id: dice.some(Dice::uuid).unwrap_or_default(),
-                high_watermark: dice.some(Dice::i64).unwrap_or(i64::MAX),
-                is_reset: dice.coin(),
-                waits_for_write: dice.coin(),
+        max_wait_ms: random.i32(),
+        min_bytes: random.i32(),
+        max_bytes: random.i32(),
+        isolation_level: i8::from(random.coin()),
+        session_id: random.i32(),
+        session_epoch: random.i32(),
+        topics: random.list(4, |random| fetch_request::FetchTopic {
+            topic: random.text(30),
+            topic_id: random.uuid(),
+            partitions: random.list(5, |random| fetch_request::FetchPartition {
+                partition: random.i32(),
+                current_leader_epoch: random.i32(),
+                fetch_offset: random.i64(),
+                last_fetched_epoch: random.i32(),
+                log_start_offset: random.i64(),
+                partition_max_bytes: random.i32(),
+                replica_directory_id: random.some(Random::uuid).unwrap_or_default(),
+                high_watermark: random.some(Random::i64).unwrap_or(i64::MAX),
+                is_reset: random.coin(),
+                waits_for_write: random.coin(),
             }),
         }),
-        forgotten_topics_data: dice.list(3, |dice| fetch_request::ForgottenTopic {
-            topic: dice.text(30),
-            topic_id: dice.uuid(),
-            partitions: dice.list(5, Dice::i32),
+        forgotten_topics_data: random.list(3, |random| fetch_request::ForgottenTopic {
+            topic: random.text(30),
+            topic_id: random.uuid(),
+            partitions: random.list(5, Random::i32),
         }),
-        rack_id: dice.text(10),
-        unwritten_bytes_max: dice.some(Dice::i32).unwrap_or(0),
+        rack_id: random.text(10),
+        unwritten_bytes_max: random.some(Random::i32).unwrap_or(0),
     }
 }
 
@@ -448,7 +436,7 @@ fn unflattened(request: &FetchRequest, version: i16) -> fetch_request::FetchRequ
 fn fetch_requests_of_every_version_are_read_alike() {
     for version in 4..=18 {
         for seed in 0..SEEDS {
-            let body = encoded(&random_fetch(&mut Dice(seed)), version);
+            let body = encoded(&random_fetch(&mut Random::new(seed)), version);
             assert_eq!(through_oracle::<oracle::FetchRequest>(&body, version), body);
             let mut reader = Reader::new(body.clone());
             let expected = fetch_request::FetchRequest::decode(&mut reader, version).unwrap();
@@ -471,31 +459,31 @@ fn fetch_requests_of_every_version_are_read_alike() {
     }
 }
 
-fn random_fetch_outcome(dice: &mut Dice, records: &Bytes) -> FetchOutcome {
+fn random_fetch_outcome(random: &mut Random, records: &Bytes) -> FetchOutcome {
     FetchOutcome {
-        partition: dice.i32(),
-        error_code: dice.code(),
-        high_watermark: dice.i64(),
-        last_stable_offset: dice.i64(),
-        log_start_offset: dice.i64(),
-        diverging_epoch: dice.some(|dice| EpochEndOffset {
-            epoch: dice.i32(),
-            end_offset: dice.i64(),
+        partition: random.i32(),
+        error_code: random.code(),
+        high_watermark: random.i64(),
+        last_stable_offset: random.i64(),
+        log_start_offset: random.i64(),
+        diverging_epoch: random.some(|random| EpochEndOffset {
+            epoch: random.i32(),
+            end_offset: random.i64(),
         }),
-        current_leader: random_leader(dice),
-        snapshot_id: dice.some(|dice| SnapshotId {
-            end_offset: dice.i64(),
-            epoch: dice.i32(),
+        current_leader: random_leader(random),
+        snapshot_id: random.some(|random| SnapshotId {
+            end_offset: random.i64(),
+            epoch: random.i32(),
         }),
-        aborted_transactions: dice.some(|dice| {
-            dice.list(3, |dice| AbortedTransaction {
-                producer_id: dice.i64(),
-                first_offset: dice.i64(),
+        aborted_transactions: random.some(|random| {
+            random.list(3, |random| AbortedTransaction {
+                producer_id: random.i64(),
+                first_offset: random.i64(),
             })
         }),
-        preferred_read_replica: dice.i32(),
+        preferred_read_replica: random.i32(),
         records_bytes: records.len(),
-        is_continued: dice.coin(),
+        is_continued: random.coin(),
     }
 }
 
@@ -537,12 +525,12 @@ fn expected_partition(outcome: &FetchOutcome, records: &Bytes) -> fetch_response
 
 /// A response, the records of its partitions, and the same as the generated message.
 fn random_fetch_response(
-    dice: &mut Dice,
+    random: &mut Random,
     version: i16,
 ) -> (FetchResponse, Vec<Bytes>, fetch_response::FetchResponse) {
-    let mut response = FetchResponse::new(dice.code(), dice.i32());
-    response.throttle_time_ms = dice.i32();
-    response.node_endpoints = random_endpoints(dice);
+    let mut response = FetchResponse::new(random.code(), random.i32());
+    response.throttle_time_ms = random.i32();
+    response.node_endpoints = random_endpoints(random);
     let mut all_records = Vec::new();
     let mut expected = fetch_response::FetchResponse {
         throttle_time_ms: response.throttle_time_ms,
@@ -558,20 +546,20 @@ fn random_fetch_response(
             rack: endpoint.rack.clone(),
         });
     }
-    for _ in 0..dice.below(4) {
+    for _ in 0..random.below(4) {
         let mut topic = fetch_response::FetchableTopicResponse {
-            topic: dice.text(30),
-            topic_id: dice.uuid(),
+            topic: random.text(30),
+            topic_id: random.uuid(),
             ..Default::default()
         };
         response.begin_topic(topic_ref(&topic.topic, topic.topic_id, version));
-        for _ in 0..dice.below(5) {
-            let records = if dice.coin() {
+        for _ in 0..random.below(5) {
+            let records = if random.coin() {
                 Bytes::new()
             } else {
-                dice.bytes(20_000)
+                random.payload(20_000)
             };
-            let outcome = random_fetch_outcome(dice, &records);
+            let outcome = random_fetch_outcome(random, &records);
             topic
                 .partitions
                 .push(expected_partition(&outcome, &records));
@@ -587,7 +575,8 @@ fn random_fetch_response(
 fn fetch_responses_of_every_version_match_the_generated_message() {
     for version in 4..=18 {
         for seed in 0..SEEDS {
-            let (response, records, expected) = random_fetch_response(&mut Dice(seed), version);
+            let (response, records, expected) =
+                random_fetch_response(&mut Random::new(seed), version);
             let frame = response.to_frame(0x0102_0304, version);
             let mut bytes = Vec::new();
             for piece in &frame.pieces {

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use fastrand::Rng;
 use runtime::tasks::spawn;
 use storage::log::Log;
 use storage::store::{Store, StoreOptions};
@@ -66,16 +67,12 @@ fn append_until_killed(dir: &Path) {
 
 /// Appends for ever and says what is durable.
 async fn write(store: Rc<Store>, log: Rc<Log>, partition: i32, round: u64) {
-    let mut random = Random(round * 100 + u64::from(partition.unsigned_abs()));
+    let mut random = Rng::with_seed(round * 100 + u64::from(partition.unsigned_abs()));
     let mut number = round * 1_000_000;
     loop {
-        let large = random.next(20) == 0;
-        let value_bytes = if large {
-            3_000
-        } else {
-            usize::try_from(random.next(900)).unwrap()
-        };
-        let count = if large { 100 } else { 1 + random.next(10) };
+        let large = random.u32(..20) == 0;
+        let value_bytes = if large { 3_000 } else { random.usize(..900) };
+        let count = if large { 100 } else { random.u64(1..=10) };
         let appended = append_durably(&store, &log, &batch(number, count, value_bytes)).await;
         let line = format!(
             "ack {partition} {} {number} {count}\n",
@@ -86,29 +83,17 @@ async fn write(store: Rc<Store>, log: Rc<Log>, partition: i32, round: u64) {
     }
 }
 
-/// The `SplitMix64` sequence.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self, below: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % below
-    }
-}
-
 #[test]
 fn killed_processes_lose_nothing_that_was_acknowledged() {
     if let Some(dir) = child::directory() {
         return append_until_killed(&dir);
     }
     let dir = tempfile::tempdir().unwrap();
-    let mut random = Random(0);
+    let mut random = Rng::with_seed(0);
     let mut acknowledged: BTreeMap<(i32, i64), (u64, u64)> = BTreeMap::new();
     let mut lengths = vec![0; usize::try_from(PARTITIONS).unwrap()];
     for round in 1..=ROUNDS {
-        let lifetime = Duration::from_millis(30 + random.next(200));
+        let lifetime = Duration::from_millis(random.u64(30..230));
         for (key, value) in run_and_kill(dir.path(), round, lifetime) {
             acknowledged.insert(key, value);
         }

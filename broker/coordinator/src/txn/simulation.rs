@@ -37,26 +37,10 @@ const STEPS: usize = 600;
 const SEEDS: u64 = 500;
 const TOPIC: &str = "topic";
 /// The most epochs that a transactional id has left at the start.
-const EPOCHS_LEFT_MAX: u64 = 12;
+const EPOCHS_LEFT_MAX: i16 = 12;
 const SEQUENCE_RANGE: i64 = 1 << 31;
 /// Transactions often exceed the first, and rarely the second.
 const TIMEOUTS_MS: [i32; 2] = [300, 5_000];
-
-/// A small local random generator, so that a seed always reproduces the same run.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % limit
-    }
-
-    fn chance(&mut self, percent: u64) -> bool {
-        self.below(100) < percent
-    }
-}
 
 /// A log entry: a record of a producer's transaction, identified by the transaction's number.
 #[derive(Debug, Clone, Copy)]
@@ -228,7 +212,7 @@ enum Outcome {
 }
 
 struct Simulation {
-    random: Random,
+    random: fastrand::Rng,
     log: Vec<TransactionRecord>,
     coordinator: Transactions,
     now: Now,
@@ -259,7 +243,7 @@ impl Simulation {
             written: BTreeMap::new(),
         };
         Self {
-            random: Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1),
+            random: fastrand::Rng::with_seed(seed),
             log: Vec::new(),
             coordinator: Transactions::with_settings(rules()),
             now: Now {
@@ -280,7 +264,7 @@ impl Simulation {
         for producer in self.producers.iter().step_by(2) {
             self.next_producer_id += 1;
             let mut metadata = TransactionMetadata::new(self.next_producer_id, 0, 0);
-            let epochs_left = i16::try_from(self.random.below(EPOCHS_LEFT_MAX)).unwrap();
+            let epochs_left = self.random.i16(0..EPOCHS_LEFT_MAX);
             metadata.producer.epoch = i16::MAX - epochs_left;
             self.log.push(TransactionRecord {
                 transactional_id: producer.transactional_id.clone(),
@@ -302,7 +286,7 @@ impl Simulation {
                 self.markers.push((prepared, partitions));
             }
         }
-        if self.random.chance(3) {
+        if self.random.u32(..100) < 3 {
             self.crash();
             return None;
         }
@@ -327,11 +311,11 @@ impl Simulation {
     }
 
     fn step(&mut self) {
-        match self.random.below(20) {
+        match self.random.u32(..20) {
             0 => self.advance_time(),
             1..4 => self.write_marker(),
             _ => {
-                let number = usize::try_from(self.random.below(PRODUCERS as u64)).unwrap();
+                let number = self.random.usize(..PRODUCERS);
                 self.produce(number);
             }
         }
@@ -353,7 +337,7 @@ impl Simulation {
             }
             return;
         }
-        let at = usize::try_from(self.random.below(self.markers.len() as u64)).unwrap();
+        let at = self.random.usize(..self.markers.len());
         let (prepared, missing) = &mut self.markers[at];
         let Some(partition) = missing.pop() else {
             let (prepared, _) = self.markers.swap_remove(at);
@@ -376,7 +360,7 @@ impl Simulation {
     fn produce(&mut self, number: usize) {
         let Some(identity) = self.producers[number].identity else {
             // A producer that restarts at once would fence the other before it can time out.
-            if self.random.chance(25) {
+            if self.random.u32(..100) < 25 {
                 self.init(number);
             }
             return;
@@ -384,11 +368,11 @@ impl Simulation {
         if let Some((partition, before)) = self.producers[number].admitted.take() {
             return self.write(number, identity, partition, before);
         }
-        match self.random.below(10) {
+        match self.random.u32(..10) {
             0 => self.end(number, identity, false),
             1 | 2 => self.end(number, identity, true),
-            3 if self.random.chance(20) => self.abandon(number),
-            4 if self.random.chance(30) => self.init(number),
+            3 if self.random.u32(..100) < 20 => self.abandon(number),
+            4 if self.random.u32(..100) < 30 => self.init(number),
             _ => self.verify(number, identity),
         }
     }
@@ -404,7 +388,7 @@ impl Simulation {
         let expected = self.producers[number].identity;
         let request = InitRequest {
             transactional_id: self.producers[number].transactional_id.clone(),
-            timeout_ms: TIMEOUTS_MS[usize::from(self.random.chance(50))],
+            timeout_ms: TIMEOUTS_MS[self.random.usize(..TIMEOUTS_MS.len())],
             expected,
         };
         self.next_producer_id += 1;
@@ -435,7 +419,7 @@ impl Simulation {
 
     /// Requests verification. The write follows in a later step.
     fn verify(&mut self, number: usize, identity: ProducerIdentity) {
-        let partition = i32::try_from(self.random.below(3)).unwrap();
+        let partition = self.random.i32(0..PARTITIONS);
         let verification_state =
             self.partitions[usize::try_from(partition).unwrap()].verification_state(identity);
         let producer = &self.producers[number];

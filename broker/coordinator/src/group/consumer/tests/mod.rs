@@ -62,7 +62,7 @@ struct Harness {
     /// What the wall clock shows when `clock` is 0.
     wall_start_ms: i64,
     ids: u32,
-    seed: u64,
+    random: fastrand::Rng,
     /// Patterns that a step asked to have resolved.
     to_resolve: BTreeSet<String>,
 }
@@ -77,7 +77,7 @@ impl Harness {
             clock: Duration::from_secs(1_000),
             wall_start_ms: 1_700_000_000_000,
             ids: 0,
-            seed: 7,
+            random: fastrand::Rng::with_seed(7),
             to_resolve: BTreeSet::new(),
         };
         for (name, partitions) in topics {
@@ -91,13 +91,7 @@ impl Harness {
             topics: vec![fixtures::topic(name, partitions, 1)],
             ..Default::default()
         };
-        let seed = &mut self.seed;
-        let mut random = || {
-            *seed = seed
-                .wrapping_mul(6_364_136_223_846_793_005)
-                .wrapping_add(1_442_695_040_888_963_407);
-            *seed ^ (*seed >> 31)
-        };
+        let mut random = || self.random.u64(..);
         let records = create_topics(&self.image, &request, &fixtures::settings(), &mut random).0;
         self.image = fixtures::apply(&self.image, &records);
     }

@@ -8,22 +8,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use fastrand::Rng;
+
 use super::*;
-
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % limit
-    }
-
-    fn one_in(&mut self, chances: u64) -> bool {
-        self.below(chances) == 0
-    }
-}
 
 type Partitions = BTreeSet<(Uuid, i32)>;
 
@@ -106,7 +93,7 @@ impl Client {
 
 struct Simulation {
     harness: Harness,
-    random: Random,
+    random: Rng,
     clients: Vec<Client>,
     named: u32,
 }
@@ -114,8 +101,8 @@ struct Simulation {
 impl Simulation {
     fn new(seed: u64) -> Self {
         let mut harness = Harness::new(&[("t0", 7), ("t1", 1), ("u0", 12)]);
-        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        harness.settings.assignment_interval_ms = [0, 1_000][usize::from(random.one_in(2))];
+        let mut random = Rng::with_seed(seed);
+        harness.settings.assignment_interval_ms = [0, 1_000][random.usize(..2)];
         Self {
             harness,
             random,
@@ -127,7 +114,7 @@ impl Simulation {
     fn join(&mut self) {
         self.named += 1;
         let id = format!("m{}", self.named);
-        let mut subscription = match self.random.below(4) {
+        let mut subscription = match self.random.u64(..4) {
             0 => joining(&id, &["t0", "t1", "u0"]),
             1 => joining(&id, &["t0"]),
             2 => joining(&id, &["t0", "missing"]),
@@ -137,12 +124,10 @@ impl Simulation {
                 ..joining(&id, &[])
             },
         };
-        subscription.server_assignor =
-            [None, Some("range".to_owned()), Some("uniform".to_owned())][self.index(3)].clone();
-        let instance = self
-            .random
-            .one_in(3)
-            .then(|| format!("i{}", self.random.below(4)));
+        subscription.server_assignor = [None, Some("range".to_owned()), Some("uniform".to_owned())]
+            [self.random.usize(..3)]
+        .clone();
+        let instance = (self.random.u32(..3) == 0).then(|| format!("i{}", self.random.u64(..4)));
         let is_free = |instance: &String| {
             self.clients
                 .iter()
@@ -161,26 +146,21 @@ impl Simulation {
         });
     }
 
-    fn index(&mut self, length: usize) -> usize {
-        let length = u64::try_from(length).unwrap();
-        usize::try_from(self.random.below(length)).unwrap()
-    }
-
     /// Something happens to the members or the topics.
     fn inject_event(&mut self) {
         let count = self.clients.len();
-        match self.random.below(8) {
+        match self.random.u64(..8) {
             _ if count == 0 => self.join(),
             0..4 if count < 12 => self.join(),
             4 => {
                 // Killed without leaving the group.
-                let index = self.index(count);
+                let index = self.random.usize(..count);
                 self.clients.remove(index);
             }
             5 | 6 => {
-                let index = self.index(count);
+                let index = self.random.usize(..count);
                 let client = self.clients.remove(index);
-                let is_static = client.instance.is_some() && self.random.one_in(2);
+                let is_static = client.instance.is_some() && self.random.bool();
                 let epoch = if is_static { -2 } else { -1 };
                 let mut request = idle(&client.id, epoch);
                 request.instance_id = client.instance;
@@ -212,9 +192,9 @@ impl Simulation {
             let delay = if is_fault_free {
                 10
             } else {
-                self.random.below(8_000)
+                self.random.u64(..8_000)
             };
-            if !is_fault_free && self.random.one_in(6) {
+            if !is_fault_free && self.random.u32(..6) == 0 {
                 client.needs_full_request = true;
             } else {
                 client
@@ -225,7 +205,7 @@ impl Simulation {
         let pause = if is_fault_free {
             500
         } else {
-            self.random.below(6_000)
+            self.random.u64(..6_000)
         };
         client.wakes_at = clock + Duration::from_millis(pause);
     }
@@ -236,10 +216,10 @@ impl Simulation {
             self.harness.advance(100);
             let clock = self.harness.clock;
             self.harness.expire();
-            if self.random.one_in(20) {
+            if self.random.u32(..20) == 0 {
                 self.harness.resolve();
             }
-            if !is_fault_free && self.random.one_in(40) {
+            if !is_fault_free && self.random.u32(..40) == 0 {
                 self.inject_event();
             }
             for index in 0..self.clients.len() {
