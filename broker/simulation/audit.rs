@@ -121,6 +121,19 @@ impl Audit {
         }
     }
 
+    /// `former` is the replica of the same partition that this process had open before.
+    fn count_opening(&self, shard: &Shard, partition: &Partition, former: Option<&AuditedReplica>) {
+        let log = partition.log();
+        let coverage = &self.env.world.coverage;
+        if shard.replication.removals.contains(log.id().partition_id()) {
+            coverage.count("replicas that opened after their reassignment");
+        }
+        let had_records = former.is_some_and(|former| former.next.get() > 0);
+        if had_records && log.end_offset() == 0 {
+            coverage.count("replicas that came back empty");
+        }
+    }
+
     /// Checks every partition that a shard has open; called after every event on its machine. What a replaced process has
     /// does not count as the broker's.
     pub(crate) fn check_shard(&self, machine: &mut Machine, shard: &Rc<Shard>, is_replaced: bool) {
@@ -145,6 +158,7 @@ impl Audit {
         }
         self.check_owner(shard.index, partition, all.get(&id).map(Rc::as_ref));
         self.check_high_watermark(id, partition.log());
+        self.count_opening(shard, partition, all.get(&id).map(Rc::as_ref));
         let audited = Rc::new(AuditedReplica {
             env: self.env.clone(),
             broker: self.broker,
@@ -251,8 +265,8 @@ impl AuditedReplica {
         checker.update_electable(id, |electable| {
             electable.record_offsets(broker, state.durable, state.high_watermark);
         });
-        if before.is_some_and(|before| before.end > end) {
-            self.env.world.coverage.count("replicas truncated");
+        if let Some(before) = before {
+            self.count_removals(before, state);
         }
         if end < self.next.get() {
             let next = self.next.replace(end);
@@ -265,6 +279,16 @@ impl AuditedReplica {
             if next > checker.deleted_before(id) && !starts_over && !is_superseded {
                 checker.report_truncation(self.broker, id, (end, next));
             }
+        }
+    }
+
+    fn count_removals(&self, before: ReplicaState, after: ReplicaState) {
+        let coverage = &self.env.world.coverage;
+        if after.end < before.end {
+            coverage.count("replicas truncated");
+        }
+        if before.high_watermark < before.end.min(after.start) {
+            coverage.count("uncommitted records below a new log start offset");
         }
     }
 

@@ -213,7 +213,12 @@ impl Checker {
             return self.with(id, |partition| {
                 if partition.accepted_epoch < Some(epoch) {
                     partition.accepted_epoch = Some(epoch);
-                    partition.deleted_before = partition.deleted_before.max(offsets.start);
+                    if offsets.start > partition.deleted_before {
+                        partition.deleted_before = offsets.start;
+                        self.world
+                            .coverage
+                            .count("log start offsets raised by a new leader");
+                    }
                 }
             });
         }

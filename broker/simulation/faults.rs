@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::clients::{Client, admin};
+use super::clients::{Client, admin, scripted};
 use super::cluster::{CLIENTS, Cluster};
 use super::controller::CONTROLLERS;
 use super::data_loss::Loss;
@@ -24,9 +24,7 @@ impl Cluster<'_> {
         let until = world.now() + lasts;
         match *fault {
             Fault::Crash { broker, stop } => {
-                if self.node(broker).machine.is_running() {
-                    world.coverage.count("brokers crashed");
-                }
+                self.count_crash(broker);
                 self.kill(broker, stop, until);
             }
             Fault::CrashAll { loser } => self.crash_all(loser, until),
@@ -85,6 +83,16 @@ impl Cluster<'_> {
                 ref transactional_id,
                 epoch,
             } => self.skip_epochs(transactional_id, epoch),
+            Fault::Request { broker, request } => {
+                let client = Client::new(&self.context, "script");
+                let topic = self.plan.topics[0].name.clone();
+                self.spawn_client(scripted::send(client, broker, topic, request));
+            }
+            Fault::Corrupt(ref corruption) => {
+                if self.corrupt(corruption).is_none() {
+                    world.report("ScriptSucceeds", format!("{corruption:?} is not possible"));
+                }
+            }
         }
     }
 
@@ -123,6 +131,8 @@ impl Cluster<'_> {
             | Fault::Pause { .. }
             | Fault::AddReplicas { .. }
             | Fault::SkipEpochs { .. }
+            | Fault::Request { .. }
+            | Fault::Corrupt(_)
             | Fault::MoveController { .. } => {}
         }
     }
@@ -147,6 +157,20 @@ impl Cluster<'_> {
             } else {
                 node.starts_at = Some(world.now());
             }
+        }
+    }
+
+    fn count_crash(&self, broker: MachineId) {
+        let Some(process) = &self.current_node(broker).broker else {
+            return;
+        };
+        let coverage = &self.env.world.coverage;
+        coverage.count("brokers crashed");
+        if process
+            .shards()
+            .is_some_and(|shards| shards.have_directory_move())
+        {
+            coverage.count("crashes during a move between directories");
         }
     }
 

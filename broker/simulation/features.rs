@@ -143,6 +143,7 @@ fn scarce_resources(plan: &mut Plan, random: &mut Random) {
 /// The administrator moves replicas between them.
 fn two_directories(plan: &mut Plan, _: &mut Random) {
     plan.tuning.directories = 2;
+    plan.workload.moves_between_directories = true;
 }
 
 /// A paused broker stays in the ISR until the coordinators' writes have timed out.

@@ -25,6 +25,8 @@ pub(crate) struct HealingAudit {
     given_up: Option<i64>,
     /// The next log that opens may be a new one.
     was_closed: bool,
+    /// After the previous event, the log was corrupt and its leader was the only member of the ISR.
+    had_lone_leader: bool,
 }
 
 impl HealingAudit {
@@ -52,6 +54,9 @@ impl HealingAudit {
                 env.checker
                     .update_electable(id, |electable| electable.damage(broker));
             }
+            let is_leader_alone =
+                assignment.leader != broker && assignment.isr == [assignment.leader];
+            self.count_lone_leader(env, is_leader_alone && partition.log().is_corrupt());
             let committed = partition.log().start_offset()..partition.high_watermark().get();
             self.committed = Some(if committed.is_empty() {
                 0
@@ -74,6 +79,15 @@ impl HealingAudit {
 
     pub(crate) fn process_stopped(&mut self) {
         self.committed = None;
+    }
+
+    fn count_lone_leader(&mut self, env: &Environment, has_lone_leader: bool) {
+        if has_lone_leader && !self.had_lone_leader {
+            env.world
+                .coverage
+                .count("corrupt followers of a leader that is alone in the ISR");
+        }
+        self.had_lone_leader = has_lone_leader;
     }
 
     /// An open log has just been taken out of service.

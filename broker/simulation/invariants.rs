@@ -29,6 +29,7 @@
 //! | `EpochsStandStill` | within 60 s after the recovery, and also while corruption, full disks and maintenance last, an interval of the periodic elections passes without a new leader epoch |
 //! | `CompactionCompletes` | within 60 s after that, every replica completes rounds of compaction although retention is always due |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
+//! | `ScriptSucceeds` | every request and every corruption that a scenario scripts is carried out |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
 //! | `GrayFailureIsMasked` | while one broker has a gray failure and all other nodes are well, all partitions with three replicas accept writes within 100 ms for 4 s, with their other replicas in the ISR, within the session timeout, the replica lag time and 20 s |

@@ -37,6 +37,7 @@ mod plan;
 mod random;
 mod refusals;
 mod repair;
+mod scenarios;
 mod second_fault;
 #[path = "../../raft/simulation/seeds.rs"]
 mod seeds;

@@ -1,10 +1,12 @@
 //! The workload and the faults of a seed. It is plain data, so a failing plan can be shrunk and run again.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use protocol::partition_id::PartitionId;
 
 use super::clients::consumer::ConsumerConfig;
+use super::clients::scripted::ScriptedRequest;
 use super::corruption::Corruption;
 use super::features;
 use super::gray_faults::GrayFault;
@@ -46,6 +48,8 @@ pub(crate) struct TopicPlan {
     pub(crate) name: String,
     pub(crate) partitions: i32,
     pub(crate) replicas: i16,
+    /// The brokers of every partition, which override `replicas`. Without them, the controller places the replicas.
+    pub(crate) assignment: Option<&'static [i32]>,
     pub(crate) min_isr: i16,
     /// Its segments roll several times a second.
     pub(crate) has_short_segments: bool,
@@ -81,6 +85,7 @@ impl TopicPlan {
             name: name.to_owned(),
             partitions: 1,
             replicas: 3,
+            assignment: None,
             min_isr,
             has_short_segments: true,
         }
@@ -91,6 +96,7 @@ impl TopicPlan {
             name: OUTPUT.to_owned(),
             partitions: 2,
             replicas: 3,
+            assignment: None,
             min_isr: 2,
             has_short_segments: false,
         }
@@ -169,6 +175,13 @@ pub(crate) enum Fault {
         transactional_id: String,
         epoch: i16,
     },
+    /// A client sends a request for the plan's first topic to a broker.
+    Request {
+        broker: MachineId,
+        request: ScriptedRequest,
+    },
+    /// A replica is corrupted at exactly this time, whereas [`Plan::corruption`] waits for an opportunity.
+    Corrupt(Corruption),
 }
 
 /// What happens to a partition directory.
@@ -196,6 +209,7 @@ pub(crate) struct Workload {
     /// Bursts of pipelined writes: one before the first fault, and more among the faults.
     pub(crate) has_bursts: bool,
     pub(crate) deletes_records: bool,
+    pub(crate) moves_between_directories: bool,
     pub(crate) changed_settings: Vec<Setting>,
     pub(crate) group_members: u64,
     /// Producers of back-to-back transactions: of each whether it uses transaction version 2.
@@ -211,6 +225,16 @@ pub(crate) struct Planned {
     pub(crate) at: Duration,
     pub(crate) lasts: Duration,
     pub(crate) fault: Fault,
+}
+
+impl Planned {
+    pub(crate) fn during(milliseconds: Range<u64>, fault: Fault) -> Self {
+        Self {
+            at: Duration::from_millis(milliseconds.start),
+            lasts: Duration::from_millis(milliseconds.end - milliseconds.start),
+            fault,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -265,6 +289,7 @@ impl Plan {
             name: format!("topic-{number}"),
             partitions: random.choose(&[1, 2]),
             replicas: random.choose(&[2, 3, 3]),
+            assignment: None,
             min_isr: random.choose(&[1, 2]),
             has_short_segments: false,
         });

@@ -341,6 +341,11 @@ impl Shards {
         })
     }
 
+    pub(crate) fn have_directory_move(&self) -> bool {
+        self.iter()
+            .any(|shard| !shard.disks.moves.borrow().is_empty())
+    }
+
     /// Breaks the cycles of references that a process which is killed leaves behind; what is left of the shards.
     pub(crate) fn abandon(&self) -> Vec<Weak<Shard>> {
         for shard in &self.all {

@@ -10,7 +10,6 @@ use std::str::FromStr as _;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread;
-use std::time::Duration;
 
 use runtime::extent::{ExtentPool, PoolOptions};
 
@@ -31,7 +30,7 @@ const SAMPLE: u64 = 16;
 /// Runs that the search for a smaller plan may take.
 const SHRINKING: usize = 60;
 
-fn pool() -> ExtentPool {
+pub(super) fn pool() -> ExtentPool {
     ExtentPool::new(PoolOptions {
         idle_bytes_max: 64 << 20,
     })
@@ -41,7 +40,7 @@ fn seeds_or(sample: Range<u64>) -> Range<u64> {
     std::env::var("MILLRACE_CLUSTER_SEEDS").map_or(sample, |range| seeds::range_of(&range))
 }
 
-fn init_logging() {
+pub(super) fn init_logging() {
     if let Ok(level) = std::env::var("MILLRACE_CLUSTER_LOG") {
         let log = tracing_subscriber::fmt().without_time().with_ansi(false);
         let level = tracing::Level::from_str(&level).unwrap();
@@ -51,7 +50,7 @@ fn init_logging() {
 }
 
 /// Runs one plan, and prints a violation immediately.
-fn run(plan: &Plan, pool: &ExtentPool) -> Report {
+pub(super) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     let (seed, features) = (plan.seed, &plan.features);
     let report =
         catch_unwind(AssertUnwindSafe(|| phases::run(plan, pool))).unwrap_or_else(|panic| {
@@ -171,34 +170,11 @@ fn a_seed_replays_exactly() {
     }
 }
 
-/// Seed 536 leaves a follower with a diverging end that the leader has deleted. Seed 3181 reassigns a replica while it is
-/// being opened.
-#[test]
-fn rare_orders_of_events_keep_every_invariant() {
-    seed_passes(
-        536,
-        "deleted-records,compacted-topic,damaged-replica,bad-disk",
-    );
-    seed_passes(
-        3181,
-        "several-shards,scarce-resources,compacted-topic,replaced-process,bad-disk",
-    );
-}
-
-/// The features are named, so that a new one leaves the plan as it is.
-fn seed_passes(seed: u64, features: &str) {
-    let features: Vec<_> = features.split(',').collect();
-    let plan = Plan::from_seed(seed, Some(&features));
-    assert_eq!(run(&plan, &pool()).violation, None);
-}
-
 /// Runs a few seeds with these faults in the place of their own: each with its beginning and its length, in milliseconds.
 fn survives(faults: &[(u64, u64, Fault)]) {
-    let planned = faults.iter().map(|(at, lasts, fault)| Planned {
-        at: Duration::from_millis(*at),
-        lasts: Duration::from_millis(*lasts),
-        fault: fault.clone(),
-    });
+    let planned = faults
+        .iter()
+        .map(|(at, lasts, fault)| Planned::during(*at..at + lasts, fault.clone()));
     let faults: Vec<_> = planned.collect();
     let end = faults
         .iter()
@@ -277,58 +253,6 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
         (8_500, 2_000, Fault::ControlledShutdown { broker: 2 }),
         (8_500, 2_000, Fault::ControlledShutdown { broker: 3 }),
     ]);
-}
-
-/// A replica moves away and comes back empty while the response to its last fetch is delayed.
-#[test]
-fn a_late_response_leaves_no_gap_in_a_replica_that_came_back() {
-    assert!(run(&Plan::basic(8741), &pool()).violation.is_none());
-}
-
-/// A former leader has uncommitted records below the new leader's log start offset.
-#[test]
-fn a_diverging_follower_keeps_no_deleted_records() {
-    seed_passes(
-        1933,
-        "scarce-resources,deleted-records,compacted-topic,outage",
-    );
-}
-
-/// The follower cannot truncate before it has replaced a segment, and the restarted leader's high watermark waits for it.
-#[test]
-fn a_corrupt_follower_heals_from_a_leader_below_its_minimum_isr() {
-    seed_passes(
-        364,
-        "scarce-resources,bad-disk,consumer-without-epochs,corruption,random-direct-writes,maintenance",
-    );
-}
-
-/// A broker restarts twice with another number of shards, and a partition does not change in between.
-#[test]
-fn a_high_watermark_survives_changes_of_the_shard_count() {
-    seed_passes(
-        8488,
-        "several-shards,compacted-topic,restored-snapshot,damaged-replica",
-    );
-}
-
-/// The last in-sync replica loses power while it moves a partition without records to another log directory.
-#[test]
-fn an_empty_partition_survives_an_interrupted_move() {
-    seed_passes(
-        3347,
-        "scarce-resources,two-directories,replaced-process,bad-disk",
-    );
-}
-
-/// An unclean election chooses a repaired replica whose log starts above offset 0, and its followers drop what lies below.
-#[test]
-fn an_unclean_election_may_raise_the_log_start_offset() {
-    seed_passes(
-        7545,
-        "several-shards,scarce-resources,consumer-group,replaced-process,damaged-replica,last-sequences,\
-         random-direct-writes,relaxed-topic,unclean-elections",
-    );
 }
 
 /// Broker 2 falls behind and catches up, and has left when the controller receives the ISR change.

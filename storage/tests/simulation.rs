@@ -9,6 +9,8 @@
 #[path = "../simulation/mod.rs"]
 mod simulation;
 
+use std::ops::Range;
+
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use simulation::follower::{self, FollowerPlan, Step, Stop};
@@ -16,51 +18,24 @@ use simulation::{Counts, Violation};
 
 const SAMPLE: u64 = 300;
 
-/// Seeds that once found a defect. The world has drawn its chances in another order since: what shows
-/// that a defect would be found again is its mutation, not its seed.
-const FOUND: [(u64, &str); 14] = [
-    (356, "a relaxed log starts after what it has written"),
-    (845, "a swap that failed is half undone"),
-    (
-        2403,
-        "a swap that failed is undone after its old segments are gone",
-    ),
-    (11_235, "a segment outlives the metadata of its directory"),
-    (
-        12_329,
-        "a list of aborted transactions is only in the page cache",
-    ),
-    (21_985, "a deleted topic comes back in part"),
-    (49_271, "a segment that was cut off comes back"),
-    (
-        60_281,
-        "a journal emptied by a killed process is full again",
-    ),
-    (
-        92_210,
-        "a batch that nothing tells to be durable counts, and is lost",
-    ),
-    (86_887, "the first segment is lost without a trace"),
-    (1117, "compaction while a reader goes through the log"),
-    (2875, "a changed offset in a compacted segment"),
-    (99_096, "a misplaced write next to a large append"),
-    (
-        141_252_563_826_443,
-        "a changed batch seems to go on behind the end, and reads return nothing",
-    ),
-];
-
 fn pool() -> ExtentPool {
     ExtentPool::new(PoolOptions {
         idle_bytes_max: 64 << 20,
     })
 }
 
-fn run_all(seeds: impl Iterator<Item = u64>) {
+/// The range that the environment names, or else the first `count` seeds.
+fn seeds_or_first(count: u64) -> Range<u64> {
+    let named = std::env::var("MILLRACE_STORAGE_SEEDS");
+    named.map_or(0..count, |range| simulation::seeds::range_of(&range))
+}
+
+#[test]
+fn fixed_seeds_keep_every_invariant() {
     simulation::name_seeds_of_panics();
     let pool = pool();
     let mut counts = Counts::default();
-    for seed in seeds {
+    for seed in seeds_or_first(SAMPLE) {
         let report = simulation::run_seed(seed, &pool);
         if let Some(violation) = report.violation {
             let (name, detail) = (violation.name, violation.detail);
@@ -70,17 +45,6 @@ fn run_all(seeds: impl Iterator<Item = u64>) {
     }
     println!("{counts}");
     assert!(counts.starts > 0, "the engine never started");
-}
-
-#[test]
-fn fixed_seeds_keep_every_invariant() {
-    let range = std::env::var("MILLRACE_STORAGE_SEEDS").unwrap_or_else(|_| format!("0..{SAMPLE}"));
-    run_all(simulation::seeds::range_of(&range));
-}
-
-#[test]
-fn seeds_that_found_a_defect_keep_every_invariant() {
-    run_all(FOUND.iter().map(|(seed, _)| *seed));
 }
 
 #[test]
@@ -96,19 +60,53 @@ fn a_seed_replays_exactly() {
 #[test]
 fn followers_keep_what_they_must() {
     simulation::name_seeds_of_panics();
-    let range =
-        std::env::var("MILLRACE_STORAGE_SEEDS").unwrap_or_else(|_| format!("0..{}", SAMPLE / 5));
     let pool = pool();
-    for seed in simulation::seeds::range_of(&range) {
+    for seed in seeds_or_first(SAMPLE / 5) {
         if let Err(Violation { name, detail }) = follower::run_seed(seed, &pool) {
             panic!("seed {seed}: {name} broken: {detail}");
         }
     }
 }
 
+/// A killed process leaves writes in the page cache alone. The next one must make durable what it finds there.
 #[test]
-fn an_append_that_waits_for_room_continues_when_the_journal_grows() {
-    follower::run_seed(2076, &pool()).unwrap();
+fn a_power_failure_after_a_kill_at_any_operation_of_the_first_appends_loses_nothing() {
+    kill_at_every_operation(&[], &[Step::Take(3), Step::Take(3)]);
+}
+
+#[test]
+fn a_power_failure_after_a_kill_at_any_operation_of_recovery_loses_nothing() {
+    let earlier = process(&[Step::Take(3), Step::Take(3)], None, Stop::Process);
+    kill_at_every_operation(&[earlier], &[]);
+}
+
+/// Kills the process that takes `steps`. The power fails when its successor has opened the log.
+fn kill_at_every_operation(earlier: &[FollowerPlan], steps: &[Step]) {
+    let pool = pool();
+    // The seed decides the sizes of the batches, and what the disk keeps.
+    for seed in seeds_or_first(4) {
+        let run = |operations| {
+            let killed = process(steps, operations, Stop::Process);
+            let successor = process(&[], None, Stop::Power);
+            let processes = [earlier, &[killed, successor]].concat();
+            let run = follower::run(&processes, seed, &pool);
+            run.unwrap_or_else(|broken| panic!("seed {seed}, killed at {operations:?}: {broken:?}"))
+        };
+        let all = run(None)[earlier.len()];
+        for operation in 1..all {
+            run(Some(operation));
+        }
+    }
+}
+
+fn process(steps: &[Step], operations: Option<u64>, stop: Stop) -> FollowerPlan {
+    FollowerPlan {
+        operations,
+        stop,
+        steps: steps.to_vec(),
+        has_neighbour: false,
+        closes: false,
+    }
 }
 
 #[test]
@@ -145,13 +143,6 @@ fn a_compacted_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
 
 fn stop_at_every_operation(seed: u64, before: &[Step], truncations: &[Step]) {
     let pool = pool();
-    let process = |steps: &[Step], operations, stop| FollowerPlan {
-        operations,
-        stop,
-        steps: steps.to_vec(),
-        has_neighbour: false,
-        closes: false,
-    };
     for &truncation in truncations {
         let run = |steps: &[Step], operations, stop| {
             let processes = [

@@ -9,6 +9,7 @@ pub(crate) mod idempotent;
 pub(crate) mod latency_probe;
 pub(crate) mod operator;
 pub(crate) mod producer;
+pub(crate) mod scripted;
 pub(crate) mod table;
 pub(crate) mod transaction;
 pub(crate) mod transactional_producer;

@@ -83,7 +83,7 @@ fn start_optional(context: &Rc<ClientContext>, plan: &Plan) {
             });
         }
     }
-    if plan.tuning.directories > 1 {
+    if workload.moves_between_directories {
         start(context, "mover", admin::move_between_directories);
     }
     if plan.topics.iter().any(|topic| topic.name == TABLE) {

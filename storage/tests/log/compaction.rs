@@ -629,6 +629,52 @@ fn a_stop_at_every_step_of_a_swap_is_recovered_from() {
     }
 }
 
+/// The swap fails when it has retired all old segments but the first, so their records are only in the `.swap` file.
+#[test]
+fn a_swap_that_fails_after_its_commit_is_completed_by_the_next_open() {
+    let dir = tempfile::tempdir().unwrap();
+    let partition = dir.path().join("topic7-0");
+    let written = run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            let written = fill(&store, &log, 9, 60).await;
+            store.close().await.unwrap();
+            written
+        },
+    );
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            // A file cannot be renamed onto a directory.
+            let obstacle = partition.join("00000000000000000000.log.deleted");
+            std::fs::create_dir(&obstacle).unwrap();
+            let cleanable = log.cleanable(&LAGS, NOW).await.unwrap().unwrap();
+            let job = log.clean_job(&cleanable, LIMITS, NOW, DELETE_RETENTION_MS);
+            let job = job.await.unwrap();
+            let swap = async |group| log.swap(group).await;
+            let failed = clean(store.ring(), store.pool(), &job, swap).await;
+            assert!(matches!(failed, Err(CleanError::Io(_))) && log.has_failed());
+            std::fs::remove_dir(&obstacle).unwrap();
+            assert!(!names(&partition, ".log.deleted").is_empty());
+            log.discard_cleaned().await.unwrap();
+        },
+    );
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, report }| {
+            assert!(report.errors.is_empty(), "{:?}", report.errors);
+            let log = open(&store).await;
+            assert_eq!(table(&records(&store, &log, 0).await), table(&written));
+        },
+    );
+    assert!(names(&partition, ".swap").is_empty());
+}
+
 /// Readers on all sides while rounds replace what they read.
 #[test]
 fn readers_never_see_a_half_cleaned_log() {

@@ -182,3 +182,19 @@ fn a_lost_first_commit_leaves_the_others_behind() {
     commit_each(dir.path(), 100..101);
     assert_eq!(records(dir.path()), [0, 100]);
 }
+
+#[test]
+fn the_log_start_offset_moves_only_over_records_that_are_on_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = Log::create(&store, id(0), relaxed());
+            append_durably(&store, &log, &batch(0, 10, 100)).await;
+            assert_eq!(log.synced_offset(), 0, "the batch is only in memory");
+            assert_eq!(log.advance_start_offset(5).await.unwrap(), 5);
+            assert_eq!(log.synced_offset(), 10);
+        },
+    );
+}
