@@ -71,6 +71,8 @@ def _records(data, side):
 
 
 def _compare(found, path, field, ours, theirs):
+    if ours == theirs:
+        return
     if isinstance(ours, dict) and isinstance(theirs, dict):
         codes = ours.get("error_code"), theirs.get("error_code")
         if codes[0] != codes[1]:
@@ -80,7 +82,7 @@ def _compare(found, path, field, ours, theirs):
             _compare(found, f"{path}.{name}".lstrip("."), name, ours.get(name, "<absent>"), theirs.get(name, "<absent>"))
     elif isinstance(ours, list) and isinstance(theirs, list):
         _compare_lists(found, path, field, ours, theirs)
-    elif ours != theirs:
+    else:
         found.append((path, ours, theirs))
 
 

@@ -8,6 +8,7 @@ import uuid
 ALWAYS_LAST = 32767
 ZERO_ID = uuid.UUID(int=0)
 FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "float64": ">d"}
+NUMBERS = {name: struct.Struct(form) for name, form in FIXED.items()}
 
 
 @dataclasses.dataclass
@@ -44,6 +45,7 @@ class Message:
         self.key = int(options.get("id", -1))
         self.versions = _versions(options["versions"])
         self.flexible = _versions(options.get("flexible", "none"))
+        self._layouts = {}
 
     def encode(self, value, version):
         out = bytearray()
@@ -59,17 +61,25 @@ class Message:
         return value
 
     def is_flexible(self, version):
-        return _within(version, self.flexible)
+        return self.flexible[0] <= version <= self.flexible[1]
+
+    def _layout(self, name, version):
+        """Each field of a structure in this version, whether it is tagged, and its format if it is a single number."""
+        if (name, version) not in self._layouts:
+            self._layouts[name, version] = [
+                (field, _within(version, field.tagged), None if field.is_array else NUMBERS.get(field.type))
+                for field in self.structs[name] if _within(version, field.versions)]
+        return self._layouts[name, version]
 
     def _write_struct(self, out, name, value, version):
         flexible, tagged = self.is_flexible(version), []
-        for field in self.structs[name]:
-            if not _within(version, field.versions):
-                continue
-            content = value.get(field.name, field.default_value(self))
-            if _within(version, field.tagged):
+        for field, is_tagged, number in self._layout(name, version):
+            content = value[field.name] if field.name in value else field.default_value(self)
+            if is_tagged:
                 if content != field.default_value(self):
                     tagged.append((field.tag, field, content))
+            elif number:
+                out += number.pack(content)
             else:
                 self._write_field(out, field, content, version)
         if flexible:
@@ -110,12 +120,12 @@ class Message:
 
     def _read_struct(self, reader, name, version):
         value, tagged = {}, {}
-        for field in self.structs[name]:
-            if not _within(version, field.versions):
-                continue
-            if _within(version, field.tagged):
+        for field, is_tagged, number in self._layout(name, version):
+            if is_tagged:
                 tagged[field.tag] = field
                 value[field.name] = field.default_value(self)
+            elif number:
+                value[field.name] = number.unpack(reader.take(number.size))[0]
             else:
                 value[field.name] = self._read_field(reader, field, version)
         if self.is_flexible(version):
@@ -130,7 +140,13 @@ class Message:
         if not field.is_array:
             return self._read_one(reader, field, version, in_array=False)
         count = reader.length(self.is_flexible(version), ">i")
-        return None if count is None else [self._read_one(reader, field, version, in_array=True) for _ in range(count)]
+        if count is None:
+            return None
+        if number := NUMBERS.get(field.type):
+            return [element for element, in number.iter_unpack(reader.take(count * number.size))]
+        if field.is_struct():
+            return [self._read_struct(reader, field.type, version) for _ in range(count)]
+        return [self._read_one(reader, field, version, in_array=True) for _ in range(count)]
 
     def _read_one(self, reader, field, version, in_array):
         if field.is_struct():
@@ -159,10 +175,11 @@ class Reader:
         return len(self.data) - self.at
 
     def take(self, count):
-        if count > self.left():
+        start, end = self.at, self.at + count
+        if end > len(self.data):
             raise ValueError(f"{count} bytes wanted, {self.left()} there")
-        self.at += count
-        return self.data[self.at - count:self.at]
+        self.at = end
+        return self.data[start:end]
 
     def fixed(self, form):
         return struct.unpack(form, self.take(struct.calcsize(form)))[0]

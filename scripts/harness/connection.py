@@ -165,7 +165,13 @@ def fetch_request(
 
 def error_codes(response: object) -> set[int]:
     """The error codes other than NONE, anywhere in a response."""
-    if isinstance(response, dict):
-        own = {code for name, code in response.items() if str(name).endswith("error_code") and code}
-        return own | error_codes(list(response.values()))
-    return set().union(*map(error_codes, response)) if isinstance(response, list) else set()
+    codes: set[int] = set()
+    pending = [response]
+    while pending:
+        part = pending.pop()
+        if isinstance(part, dict):
+            codes.update(code for name, code in part.items() if code and str(name).endswith("error_code"))
+            pending += part.values()
+        elif isinstance(part, list):
+            pending += part
+    return codes

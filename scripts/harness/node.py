@@ -75,7 +75,7 @@ class Node(CheckedProcess):
         self.tls: ssl.SSLContext | None = None
         self.login: Login | None = None
         self.cgroup = Cgroup(f"{name}-{self.port}")
-        self._peak_rss = 0
+        self._peak_rss: int | None = None
         self._cleanup = cleanup
         self.set_protocols(("PLAINTEXT", "PLAINTEXT"), "PLAINTEXT")
         self._set_up(cleanup)
@@ -121,7 +121,8 @@ class Node(CheckedProcess):
             self.throttle_disk(disk.bytes_per_second, disk.iops)
             if disk.limits_writeback:
                 cleanup.enter_context(limited_writeback(self.device, disk.bytes_per_second, disk.iops))
-        cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
+        if self.limits.memory:
+            self.reset_peak()
         cleanup.callback(self.kill)
 
     def launcher(self) -> list[str]:
@@ -222,11 +223,16 @@ class Node(CheckedProcess):
 
     def peak_anonymous_rss(self) -> int:
         """Sampled, over all restarts since `reset_peak`."""
+        assert self._peak_rss is not None, "a node without a memory cap is sampled only after reset_peak"
         self._sample_rss()
         return self._peak_rss
 
     def reset_peak(self) -> None:
+        """The first call starts the sampling, whose cost the other tests avoid."""
+        is_sampled = self._peak_rss is not None
         self._peak_rss = 0
+        if not is_sampled:
+            self._cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
 
     def oom_kills(self) -> int:
         return self.cgroup.oom_kills()
@@ -258,7 +264,7 @@ class Node(CheckedProcess):
         if self.process and self.process.returncode is None:
             with contextlib.suppress(OSError):  # it has just exited
                 rss = self.anonymous_rss()
-                self._peak_rss = max(self._peak_rss, rss)
+                self._peak_rss = max(self._peak_rss or 0, rss)
 
     def _proc_field(self, file: str, name: str) -> int:
         found = re.search(rf"^{name}:\s+(\d+)", Path(f"/proc/{self.pid}/{file}").read_text(), re.MULTILINE)

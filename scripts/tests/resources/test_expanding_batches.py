@@ -20,6 +20,7 @@ def call_on_every_shard(node, api, version, request_for):
 
 def test_one_large_window_is_filled_at_a_time_and_high_levels_take_little_memory(cluster):
     [node] = cluster.start(shards=SHARDS)
+    node.reset_peak()
     cluster.admin.create_topic("t", SHARDS)
     cluster.admin.create_topic("dense", SHARDS, configs={"compression.type": "zstd", "compression.zstd.level": 22})
     parameters = zstandard.ZstdCompressionParameters.from_level(1, window_log=WINDOW_LOG)

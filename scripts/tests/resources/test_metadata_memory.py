@@ -35,7 +35,9 @@ def create_unopened_topic(cluster: Cluster, name: str) -> set[int]:
 def start_broker(cluster: Cluster, roles: str) -> Node:
     if roles == BROKER:
         cluster.add(CONTROLLER)
-    return cluster.start(1, roles=roles)[-1]
+    node = cluster.start(1, roles=roles)[-1]
+    node.reset_peak()
+    return node
 
 
 def test_idle_connections_keep_no_copy_of_the_quotas(cluster: Cluster) -> None:

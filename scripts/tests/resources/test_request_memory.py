@@ -129,6 +129,7 @@ def test_a_stalled_large_produce_does_not_block_another(cluster):
 def test_large_bodies_do_not_multiply_by_the_shards(cluster):
     shards = 8
     [node] = cluster.start(shards=shards, settings=request_memory())
+    node.reset_peak()
     cluster.admin.create_topic("events")
     body = encode("Produce", 3, produce_request("events", {0: record_batch([bytes(30 * MIB)])}))
     before = node.anonymous_rss()
@@ -141,6 +142,7 @@ def test_large_bodies_do_not_multiply_by_the_shards(cluster):
 
 def test_idle_consumers_beyond_the_session_cache_poll(cluster):
     [node] = cluster.start(settings={"millrace.memory.bytes": 12 * REQUEST_MEMORY})
+    node.reset_peak()
     cluster.admin.create_topic("events", partitions=1000)
     offsets = dict.fromkeys(range(1000), 0)
     body = encode("Fetch", 12, fetch_request("events", offsets, max_wait_ms=FOREVER_MS, session_epoch=0))

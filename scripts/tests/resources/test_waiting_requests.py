@@ -63,6 +63,7 @@ def until_steady(measure):
 def test_batches_that_grow_when_they_are_converted_take_bounded_memory(cluster, shards, version, value_bytes):
     """The larger ones are converted on the computing thread. Version 2 has message sets."""
     [node] = cluster.start(shards=shards, settings=SMALL_MEMORY)
+    node.reset_peak()
     partitions, producers, converted_bytes = 20, 2, 400_000_000
     cluster.admin.create_topic("t", partitions, configs={"compression.type": "uncompressed"})
     repeats = converted_bytes // (producers * partitions * value_bytes)
