@@ -15,7 +15,7 @@ use crate::arguments::{
 use crate::compare::{self, Limits};
 use crate::interrupt::interruption;
 use crate::load::results::Results;
-use crate::local::{headline, scale};
+use crate::local::{disk_pauses, headline, scale};
 use crate::measure::interval::Series;
 use crate::remote::secret::Secret;
 use crate::remote::worker::Worker;
@@ -67,6 +67,9 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Payloads(arguments) => print_payloads(&arguments),
         Command::Headline(arguments) => Ok(headline::run(&arguments, &*interruption()?)?),
         Command::Scale(arguments) => Ok(scale::run(&arguments, &*interruption()?)?),
+        Command::WaitForDisk(arguments) => {
+            Ok(disk_pauses::run(&arguments.data, &*interruption()?)?)
+        }
         Command::List => list(),
         Command::Show(arguments) => {
             let workload = presets::find(&arguments.name, arguments.full);

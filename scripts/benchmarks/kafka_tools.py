@@ -27,7 +27,7 @@ def measure(options: Options) -> Runs:
     with running(rival):
         with rival.topic("default"):
             rival.warm_up("default", "--topic", "default")
-        for run in range(options.runs):
+        for run in range(options.long_runs):
             for name, clients in ((TOOLS, with_tools), (GENERATOR, with_generator)):
                 topic = f"{clients.__name__}-{run}"
                 rival.cluster.admin.create_topic(topic, PARTITIONS)

@@ -1,7 +1,7 @@
-"""Measures the release build, and writes each finished section to bench/RESULTS.md.
+"""Measures the release build, and writes each finished section to bench/RESULTS.md and its figures to README.md.
 
 Without a name it measures the sections that the page lacks for this build, so an interrupted run continues, also on
-another machine. All of them take several hours, and need root, two cores, 50 GB of disk and an idle machine.
+another machine. All of them take up to two hours, and need root, two cores, 50 GB of disk and an idle machine.
 TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
@@ -24,7 +24,8 @@ from benchmarks.rivals import Options
 from benchmarks.volumes import command as volume_rows
 from harness.interrupts import interrupt_on_termination
 
-PUBLISHED_RUNS = 5
+PUBLISHED_RUNS, PUBLISHED_LONG_RUNS = 5, 3
+SECTIONS = page.SECTIONS | page.UNPUBLISHED_SECTIONS
 FREE_GIGABYTES_MIN, VOLUMES_FREE_GIGABYTES_MIN = 50, 20
 ON_SIMULATED_VOLUMES = {"volumes", "replication"}
 NEED_ROOT = {"limited-disks", "events", *ON_SIMULATED_VOLUMES}
@@ -58,14 +59,25 @@ def parse_arguments() -> argparse.Namespace:
         "of the section replication. "
         f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
-    parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
-    parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, the page is not written")
+    parser.add_argument(
+        "sections",
+        nargs="*",
+        metavar="SECTION",
+        help=f"{', '.join(page.SECTIONS)}; these are only printed: {', '.join(page.UNPUBLISHED_SECTIONS)}",
+    )
+    parser.add_argument(
+        "--runs",
+        type=int,
+        default=PUBLISHED_RUNS,
+        help=f"the default is {PUBLISHED_RUNS}, which means {PUBLISHED_LONG_RUNS} in the sections with long runs; "
+        "with another number, the page is not written",
+    )
     parser.add_argument(
         "--other", type=Path, metavar="BINARY", help="print the ratios over this build, and do not write the page"
     )
     arguments = parser.parse_args()
-    if unknown := [name for name in arguments.sections if name not in page.SECTIONS]:
-        parser.error(f"unknown section '{unknown[0]}'; choose from {', '.join(page.SECTIONS)}")
+    if unknown := [name for name in arguments.sections if name not in SECTIONS]:
+        parser.error(f"unknown section '{unknown[0]}'; choose from {', '.join(SECTIONS)}")
     if arguments.runs < 1:
         parser.error("--runs must be at least 1")
     if arguments.other and not arguments.other.is_file():
@@ -137,15 +149,18 @@ def main() -> None:
     )
     reports = REPORTS / f"{measured.checksum}-{arguments.runs}-runs"
     reports.mkdir(parents=True, exist_ok=True)
+    long_runs = PUBLISHED_LONG_RUNS if arguments.runs == PUBLISHED_RUNS else arguments.runs
+    other_build = arguments.other and arguments.other.resolve()
     failed = []
     for name in names:
-        options = Options(arguments.runs, arguments.other and arguments.other.resolve(), Progress(reports / name))
+        options = Options(arguments.runs, long_runs, other_build, Progress(reports / name))
         try:
-            results = page.SECTIONS[name].measure(options)
+            results = SECTIONS[name].measure(options)
             (reports / f"{name}.json").write_text(json.dumps(results))
-            print(page.SECTIONS[name].render(results), flush=True)
-            if is_published:
+            print(SECTIONS[name].render(results), flush=True)
+            if is_published and name in page.SECTIONS:
                 page.write(name, results, measured)
+                page.update_readme()
             options.progress.clear()
         except (Exception, pytest.skip.Exception):  # the harness skips without a loop device or a cgroup
             traceback.print_exc()

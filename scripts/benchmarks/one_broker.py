@@ -16,7 +16,7 @@ from benchmarks.summary import (
     warnings,
 )
 
-LOADS = ["default", "tiny", "singles", "transactions"]
+LOADS = ["default", "tiny", "transactions"]
 FIGURES = {
     "records/s": rate,
     "CPU µs per record": cpu_micros,

@@ -1,16 +1,16 @@
-"""Writes the sections of bench/RESULTS.md, and its chart."""
+"""Writes the sections of bench/RESULTS.md, and the README's table of figures."""
 
 from typing import Any, Protocol, TypeVar
 
 import paths
 from benchmarks import (
     capacity,
-    chart,
     headline,
     kafka_tools,
     limited_disks,
     one_broker,
     published,
+    readme,
     rolling_restart,
     three_brokers,
 )
@@ -31,22 +31,26 @@ class Benchmark(Protocol[Results]):
     def render(self, results: Results, /) -> str: ...
 
 
+# Together they take at most two hours on two cores.
 SECTIONS: dict[str, Benchmark[Any]] = {
     "headline": headline,
-    "capacity": capacity.PRODUCTION,
-    "low-latency": capacity.LOW_LATENCY,
-    "three-groups": capacity.THREE_GROUPS,
-    "tls": capacity.WITH_TLS,
     "one-broker": one_broker,
-    "three-brokers": three_brokers,
-    "limited-disks": limited_disks,
     "volumes": volumes,
     "replication": replication,
     "kafka-tools": kafka_tools,
     "rolling-restart": rolling_restart,
     "events": events,
 }
-PAGE, CHART = paths.ROOT / "bench/RESULTS.md", paths.ROOT / "bench/latency.svg"
+# These are only printed. They are variants of published figures, and would take several hours more.
+UNPUBLISHED_SECTIONS: dict[str, Benchmark[Any]] = {
+    "capacity": capacity.PRODUCTION,
+    "low-latency": capacity.LOW_LATENCY,
+    "three-groups": capacity.THREE_GROUPS,
+    "tls": capacity.WITH_TLS,
+    "three-brokers": three_brokers,
+    "limited-disks": limited_disks,
+}
+PAGE, README = paths.ROOT / "bench/RESULTS.md", paths.ROOT / "README.md"
 
 
 def introduction() -> str:
@@ -59,14 +63,13 @@ of the repository; [`millrace-bench headline`](README.md#headline-figures) needs
 
 A figure is a median, with the lowest and the highest run. The speed of a virtual machine changes within minutes, so
 compare within a table only. Millrace acknowledges a record when it is on the disk, and Apache Kafka when it is in the
-page cache. The sections on capacity, one broker and three brokers have this method; the others state their own.
+page cache. The section on one broker has this method; the others state their own.
 
-* The brokers have one shard each and run on one core, and the generator on another. Rivals take turns for five runs.
+* Millrace has one shard. Each broker runs on one core, and the generator on another. They take turns for five runs.
 * Warm-up lasts until rate and memory are steady and Apache Kafka's compiler is idle, for up to {WARM_UP_SECONDS_MAX} s.
-  Kafka may use all cores meanwhile, and first gets the small requests of `sparse`.
-* Each search has a new topic with the default segment size. The other runs share the topic of the warm-up, whose
-  segment size and retention are {SEGMENT_MIB} MiB. Kafka syncs a segment when it rolls, so after the warm-up it gets
-  its default size.
+  Kafka may use all cores meanwhile.
+* The runs share the topic of the warm-up, whose segment size and retention are {SEGMENT_MIB} MiB. Kafka syncs a segment
+  when it rolls, so after the warm-up it gets its default size.
 * Apache Kafka has a heap of 2 GiB, the collector options of its start script, socket buffers that the kernel sizes,
   and a shorter `add.partitions.to.txn.retry.backoff.ms`.
 * During a run, writeback is left to the kernel, whose `vm` settings follow each section.
@@ -91,9 +94,11 @@ def missing_sections(origin: published.Origin) -> list[str]:
 def write(name: str, results: Fields, origin: published.Origin) -> None:
     """Replaces one section, and keeps the others."""
     body = SECTIONS[name].render(results)
-    if SECTIONS[name] is capacity.PRODUCTION:
-        CHART.write_text(chart.render(results))
     sections = published.sections_of(PAGE.read_text()) | {name: published.section(name, body, origin)}
     temporary = PAGE.with_suffix(".tmp")
     temporary.write_text("\n".join([introduction(), *(sections[each].text for each in SECTIONS if each in sections)]))
     temporary.replace(PAGE)
+
+
+def update_readme() -> None:
+    README.write_text(readme.with_table_of(PAGE.read_text(), README.read_text()))

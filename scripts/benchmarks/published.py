@@ -1,6 +1,7 @@
 """The sections that bench/RESULTS.md has. Each ends with a line that names its machine and its build."""
 
 import dataclasses
+import itertools
 import re
 
 METHOD_HEADING = "## Method"
@@ -23,9 +24,17 @@ class Section:
     text: str
     checksum: str
 
+    def rows(self) -> list[dict[str, str]]:
+        """The rows of its table, by the names of the columns. An empty first cell repeats the one above it."""
+        lines = [line for line in self.text.splitlines() if line.startswith("| ")]
+        head, *body = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
+        for above, cells in itertools.pairwise(body):
+            cells[0] = cells[0] or above[0]
+        return [dict(zip(head, cells, strict=True)) for cells in body]
+
 
 def section(name: str, body: str, origin: Origin) -> Section:
-    """The generator reads the machine of the first section, up to the semicolon."""
+    """The generator reads the machine of the section `headline`, up to the semicolon."""
     brokers = f"Apache Kafka {origin.kafka_version}; Millrace {origin.version}, checksum {origin.checksum}"
     closing_line = f"Machine: {origin.machine}; {origin.writeback}; {brokers}; `scripts/benchmark {name}`."
     return Section(f"{body.rstrip()}\n\n{closing_line}\n", origin.checksum)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import paths
-from benchmarks import disk_pauses
+from benchmarks import generator
 from benchmarks.loads import PARTITIONS, options_of
 from benchmarks.progress import Progress
 from broker import JAVA_AS_SHIPPED
@@ -24,7 +24,6 @@ BROKER_CORE, GENERATOR_CORE = min(CORES), max(CORES)
 ON_GENERATOR_CORE = ["taskset", "-c", str(GENERATOR_CORE)]
 SEGMENT_MIB = 64
 WARM_UP_SECONDS_MAX = 300
-KAFKA_COMPILE_SECONDS = 40
 SETTINGS = {
     "millrace.journal.bytes": 64 * MIB,  # the default, which the tests lower
     "log.initial.task.delay.ms": 0,
@@ -45,6 +44,8 @@ Runs = dict[str, list[Fields]]
 @dataclasses.dataclass(frozen=True)
 class Options:
     runs: int
+    # For the sections in which a run takes long.
+    long_runs: int
     other_build: Path | None
     progress: Progress
 
@@ -58,11 +59,6 @@ class TunedKafkaNode(KafkaNode):
         return super().command()
 
 
-class EpollNode(Node):
-    def launcher(self) -> list[str]:
-        return [*super().launcher(), str(paths.SCRIPTS / "without-io-uring")]
-
-
 @dataclasses.dataclass
 class Rival:
     """It has a cluster inside `running`."""
@@ -72,7 +68,6 @@ class Rival:
     binary: Path = paths.MILLRACE
     brokers: int = 1
     shards: int = 1
-    tls: bool = False
     disk: Disk | None = None
     cluster: Cluster = dataclasses.field(init=False)
     warm_up_warnings: dict[str, list[str]] = dataclasses.field(default_factory=dict)
@@ -87,9 +82,7 @@ class Rival:
             self.add_node()
         for image in cluster.directory.glob("*.img"):  # or the limit would be the allocation of its blocks
             subprocess.run(["fallocate", "-l", str(image.stat().st_size), image], check=True)
-        cluster.start(shards=self.shards, settings=SETTINGS, tls=self.tls)
-        if self.is_kafka:  # its compiler needs many requests, and may use all cores for them
-            self.run("sparse", "--rate", "3k", "--warm-up", "0s", "--duration", f"{KAFKA_COMPILE_SECONDS}s")
+        cluster.start(shards=self.shards, settings=SETTINGS)
         self.confine({BROKER_CORE})
 
     def add_node(self) -> Node:
@@ -117,26 +110,22 @@ class Rival:
         self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
         return report
 
-    def run_on_idle_disk(self, load: str, *options: object, command: str = "run") -> Fields:
-        is_disk_idle = disk_pauses.wait_until_over()
-        report = self.run(load, *options, command=command)
-        if not is_disk_idle:
-            report["warnings"].append("the disk had pauses even without a load")
+    def run_on_idle_disk(self, load: str, *options: object) -> Fields:
+        disk_warnings = generator.wait_for_disk()
+        report = self.run(load, *options)
+        report["warnings"] += disk_warnings
         return report
 
-    def run(self, load: str, *options: object, command: str = "run") -> Fields:
+    def run(self, load: str, *options: object) -> Fields:
         """The generator's report. Fails if a record is lost. Returns when the run's topics are gone."""
         nodes = self.cluster.nodes
         common = ["--replication-factor", self.brokers, "--give-up", "60s"]
         common += ["--broker-pid", ",".join(str(node.pid) for node in nodes)]
-        line = self.cluster.bench_command(*options_of(load), *options, *common, command=command)
-        generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
-        report = json.loads(generator.stdout or "{}")
-        # A search that finds no rate has a result too, unless a step has lost records.
-        if generator.returncode and not is_search_without_rate(report):
-            missed = [step["missed"] for step in report.get("load_curve", [])]
-            causes = [report.get("complaints"), report.get("failures"), missed]
-            raise RuntimeError(f"{load} failed on {self.name}: {causes}")
+        line = self.cluster.bench_command(*options_of(load), *options, *common)
+        process = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
+        report = json.loads(process.stdout or "{}")
+        if process.returncode:
+            raise RuntimeError(f"{load} failed on {self.name}: {report.get('complaints')} {report.get('failures')}")
         if duplicated := report["account"]["duplicated"]:  # a rebalance allows that
             report["warnings"].append(f"{duplicated} records were consumed twice")
         report["warnings"][:0] = self.warm_up_warnings.get(load, [])  # the page shows the first one
@@ -155,11 +144,6 @@ class Rival:
             for thread in os.listdir(f"/proc/{node.pid}/task"):
                 with contextlib.suppress(OSError):  # it has ended, or is a worker of io_uring
                     os.sched_setaffinity(int(thread), cores)
-
-
-def is_search_without_rate(report: Fields) -> bool:
-    steps = report.get("load_curve", [])
-    return bool(steps) and not any(step["is_best"] or step["has_failed"] for step in steps)
 
 
 @contextlib.contextmanager

@@ -75,7 +75,7 @@ def measure(options: Options) -> Runs:
         for rival in reversed(rivals):
             with producer.sending(rival.cluster):
                 time.sleep(WARM_UP_SECONDS[rival.name])
-        return in_turn(rivals, options.runs, lambda rival: restart_all(rival, producer))
+        return in_turn(rivals, options.long_runs, lambda rival: restart_all(rival, producer))
 
 
 def restart_all(rival: Rival, producer: Producer) -> Fields:

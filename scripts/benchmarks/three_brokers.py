@@ -1,6 +1,6 @@
 """Three replicas at full speed."""
 
-from benchmarks import full_speed, sizing
+from benchmarks import full_speed
 from benchmarks.rivals import MILLRACE, Options, Rival, Runs
 from benchmarks.summary import Figure, cpu_micros, limit, rate, spread, table, warnings
 
@@ -29,5 +29,4 @@ time is summed. Apache Kafka is left out, because three JVMs on one core would n
 {table(["load", *FIGURES, "limit"], rows)}
 
 The consumer group of `production` read {consumed} times the produced rate.
-{warnings(results)}
-{sizing.render(results["production"][MILLRACE])}"""
+{warnings(results)}"""

@@ -11,7 +11,7 @@ from release_check import results
 
 TESTS = "scripts/tests"
 HASH_DIGITS = 16
-# The generator embeds two of the pages, but only prints their figures.
+# The generator embeds one of the pages, but only prints its figures.
 PAGE_SUFFIXES = (".md", ".svg")
 # Its lints and Rust tests read every file.
 WHOLE_TREE_FOLDER = "source"

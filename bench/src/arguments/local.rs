@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 
 use super::load::{LoadArguments, pair};
+use super::target::SecurityArguments;
 
 pub(crate) const BROKERS_MAX: usize = 9;
 /// Broker settings that keep the brokers on their own ports and in their own directory, or that
@@ -40,6 +41,9 @@ pub(crate) struct LocalArguments {
     /// A broker setting; may be repeated
     #[arg(long = "override", value_name = "NAME=VALUE", value_parser = broker_setting)]
     pub(crate) overrides: Vec<(String, String)>,
+    // The overrides can make the brokers require TLS or SASL.
+    #[command(flatten)]
+    pub(crate) security: SecurityArguments,
     /// Number of generator threads [default: chosen from the shards and the free cores]
     #[arg(long, value_name = "N", value_parser = up_to(256))]
     pub(crate) threads: Option<usize>,
@@ -85,6 +89,29 @@ pub(crate) struct HeadlineArguments {
     pub(crate) kafka: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) local: LocalArguments,
+    #[command(flatten)]
+    pub(crate) capacity: CapacityArguments,
+}
+
+#[derive(Args, Clone, Copy, Debug)]
+#[command(next_help_heading = "Capacity")]
+pub(crate) struct CapacityArguments {
+    /// Searches for a p99 of 100 ms; the figure is their median
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = up_to(99))]
+    pub(crate) searches: usize,
+    /// Searches for a p99 of 20 ms
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = up_to(99))]
+    pub(crate) low_latency_searches: usize,
+    /// Consumer groups; each one consumes all records
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = up_to(99))]
+    pub(crate) subscriptions: usize,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct WaitForDiskArguments {
+    /// A directory on the disk
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    pub(crate) data: PathBuf,
 }
 
 #[derive(Args, Clone, Debug)]

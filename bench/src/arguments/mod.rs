@@ -13,7 +13,10 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 pub(crate) use load::LoadArguments;
-pub(crate) use local::{BROKERS_MAX, HeadlineArguments, LocalArguments, ScaleArguments, Step};
+pub(crate) use local::{
+    BROKERS_MAX, CapacityArguments, HeadlineArguments, LocalArguments, ScaleArguments, Step,
+    WaitForDiskArguments,
+};
 pub(crate) use target::{TargetArguments, WorkerArguments};
 
 use crate::run::slo::Slo;
@@ -66,6 +69,8 @@ pub(crate) enum Command {
     Verify(Box<RunArguments>),
     /// Generate a part of the load of runs that name this process in --workers
     Worker(WorkerArguments),
+    /// Wait until a disk has had no pause for 3 s, such as between two runs; fail after a minute
+    WaitForDisk(WaitForDiskArguments),
     /// List the presets
     List,
     /// Print a preset as a workload file

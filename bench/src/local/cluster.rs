@@ -178,7 +178,10 @@ impl<'a> Cluster<'a> {
     }
 
     fn connector(&self, index: usize) -> Connector {
-        Connector::plaintext(format!("{HOST}:{}", self.ports[index].client))
+        Connector {
+            bootstrap: format!("{HOST}:{}", self.ports[index].client),
+            security: self.site.security.clone(),
+        }
     }
 
     /// The options of a run against this cluster.

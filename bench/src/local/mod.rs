@@ -1,8 +1,9 @@
-//! The commands that start their own brokers on this machine: `headline` and `scale`. Shell.
+//! The commands that start their own brokers on this machine: `headline` and `scale`. `wait-for-disk` offers their wait
+//! between two measurements to scripts that start other brokers. Shell.
 
 mod affinity;
 mod cluster;
-mod disk_pauses;
+pub(crate) mod disk_pauses;
 mod figures;
 pub(crate) mod headline;
 mod kafka;

@@ -9,6 +9,7 @@ use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Result, anyhow, bail};
+use client::Security;
 use host::file_system::FileSystem;
 use serde::Serialize;
 
@@ -39,6 +40,7 @@ pub(super) struct Site<'a> {
     pub(super) directory: PathBuf,
     pub(super) cores: Cores,
     pub(super) machine: Machine,
+    pub(super) security: Security,
     /// The free space that is left to others: a quarter of what there was, and at least 1 GiB.
     reserved_bytes: u64,
     pub(super) interrupted: &'a AtomicBool,
@@ -47,6 +49,7 @@ pub(super) struct Site<'a> {
 impl<'a> Site<'a> {
     pub(super) fn open(arguments: &LocalArguments, interrupted: &'a AtomicBool) -> Result<Self> {
         let binary = find_broker(arguments.broker.as_deref())?;
+        let security = arguments.security.read()?.security;
         let allowed = host::cores::allowed();
         let allowed = allowed.map_err(|error| anyhow!("cannot list the cores: {error}"))?;
         let environment = Environment::read();
@@ -66,6 +69,7 @@ impl<'a> Site<'a> {
                 file_system,
                 broker_overrides: arguments.overrides.iter().cloned().collect(),
             },
+            security,
             reserved_bytes: free.map_or(0, |free| (free / 4).max(GIB)),
             interrupted,
         };

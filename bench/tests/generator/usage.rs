@@ -91,6 +91,27 @@ fn usage_errors_have_their_own_exit_code() {
 }
 
 #[test]
+fn the_wait_for_a_disk_leaves_no_file_and_names_a_missing_directory() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().to_str().unwrap();
+    let began = runtime::clock::monotonic();
+    let (code, printed) = run(&["wait-for-disk", "--data", path]);
+    assert!(runtime::clock::monotonic() >= began + Duration::from_secs(3));
+    // Other programs can keep the disk busy.
+    let has_timed_out = printed.contains("the disk had pauses");
+    assert_eq!(code, Some(i32::from(has_timed_out)), "{printed}");
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+
+    let missing = format!("{path}/missing");
+    let (code, printed) = run(&["wait-for-disk", "--data", &missing]);
+    assert_eq!(code, Some(1));
+    assert!(
+        printed.contains(&format!("cannot write to {missing}")),
+        "{printed}"
+    );
+}
+
+#[test]
 fn an_unreachable_broker_is_named() {
     let (code, output) = run(&["quick", "--bootstrap", "127.0.0.1:1"]);
     assert!(

@@ -32,3 +32,5 @@ ROWS: dict[str, Row] = {
     "backlog-from-kafka": Backlog(description="from an Apache Kafka leader", leader_type=KafkaNode),
     "follower-reads": follower_reads.FollowerReads(description=f"{follower_reads.SHARDS} shards"),
 }
+# The page has the limit of one producer once, as measured with Kafka's own client.
+PUBLISHED_ROWS = [name for name in ROWS if name not in ("producer-1", "producer-3")]

@@ -2,7 +2,7 @@
 
 import paths
 from benchmarks.replication import backlog, busy_produce, follower_reads, row
-from benchmarks.replication.rows import ROWS, SLOW_MOTION
+from benchmarks.replication.rows import PUBLISHED_ROWS, ROWS, SLOW_MOTION
 from benchmarks.rivals import Options
 from benchmarks.summary import table
 from benchmarks.volumes import figures, report, runner
@@ -13,8 +13,8 @@ FILE_SYSTEM = "xfs"
 
 def measure(options: Options) -> list[Fields]:
     return [
-        runner.repeat_for_page(name, row.measure, runner.Run(each, FILE_SYSTEM, paths.MILLRACE), options)
-        for name, each in ROWS.items()
+        runner.repeat_for_page(name, row.measure, runner.Run(ROWS[name], FILE_SYSTEM, paths.MILLRACE), options)
+        for name in PUBLISHED_ROWS
     ]
 
 
@@ -40,8 +40,8 @@ machine's disk. Each run has a new cluster.
 * The `busy` rows send records of 1 KiB to {busy_produce.SMALL_PARTITIONS} partitions with three replicas, by default
   with `acks=all`. The latency is that from a request to its response. Its unit is the time of one write, which is also
   that of a round trip between brokers. With a unit of {SLOW_MOTION.write_ms} ms, the brokers' CPU time hardly counts.
-* The `producer` rows have one producer with Kafka's default settings, which sends records of 1 KiB to one partition.
-  It has five requests in flight, each with one batch of 16 KiB.
+* The `java-producer` rows have one producer with Kafka's default settings, which sends records of 1 KiB to one
+  partition. It has five requests in flight, each with one batch of 16 KiB.
 * In the `backlog` rows, one follower copies one partition over a link of {backlog.BYTES_PER_SECOND / 1e6:g} MB/s. The
   time ends when the follower has all of it on its volume. The leader's volume has no limit of bandwidth.
 * In `follower-reads`, {follower_reads.PARTITIONS} partitions get {follower_reads.RECORDS_PER_SECOND} records a second.

@@ -10,9 +10,11 @@ from collections.abc import Collection
 from pathlib import Path
 
 import paths
-from benchmarks.volumes import run, runner, section
+from benchmarks.volumes import run, runner
 from benchmarks.volumes.figures import STEADY_SECONDS
 from benchmarks.volumes.rows import FILE_SYSTEMS, ROWS
+
+OWN_FILE_SYSTEM = "the machine's"
 
 
 def parse_arguments(options: list[str]) -> argparse.Namespace:
@@ -26,7 +28,7 @@ def parse_arguments(options: list[str]) -> argparse.Namespace:
 
 def measure(arguments: argparse.Namespace) -> None:
     for name in arguments.rows:
-        [file_system] = section.file_systems_of(ROWS[name], [arguments.file_system])
+        file_system = arguments.file_system if ROWS[name].volume else OWN_FILE_SYSTEM
         measure_row(name, run.measure, ROWS[name], file_system, arguments)
 
 

@@ -7,6 +7,7 @@ import statistics
 from benchmarks.volumes.rows import COMMIT, RATE, SETTLING, SHARE, Row
 from benchmarks.volumes.samples import PURPOSES, BrokerSample, CoreSample, Samples
 from harness import Fields
+from harness.slow_volume import Written
 
 # The cores were the limit if all of them together, or one thread, were busy for this share of the time.
 BUSY_SHARE_MAX = 0.85
@@ -24,13 +25,28 @@ def of_load(row: Row, series: list[Samples]) -> Fields:
     before, after = series[-1 - STEADY_SECONDS if row.changed_volume else 0], series[-1]
     rate = produced_bytes_per_second(before, after)
     brokers = of_brokers(before, after)
-    figures = {RATE: rate / 1e6, COMMIT: statistics.mean(broker[COMMIT] for broker in brokers)}
-    volume = row.changed_volume or row.volume
-    if volume and volume.bytes_per_second:
-        figures[SHARE] = 100 * rate / volume.bytes_per_second
+    figures = {**of_rate(row, rate), COMMIT: statistics.mean(broker[COMMIT] for broker in brokers)}
     if row.changed_volume:
         figures[SETTLING] = settling_seconds(series, rate)
     return {"figures": figures, "brokers": brokers, **of_each_second(series)}
+
+
+def of_rate(row: Row, bytes_per_second: float) -> dict[str, float]:
+    figures = {RATE: bytes_per_second / 1e6}
+    volume = row.changed_volume or row.volume
+    if volume and volume.bytes_per_second:
+        figures[SHARE] = 100 * bytes_per_second / volume.bytes_per_second
+    return figures
+
+
+def of_volume(before: Written, after: Written, seconds: float, rate: float) -> dict[str, float]:
+    """The volume's broker stores `rate` bytes of batches a second."""
+    written_bytes = after.bytes - before.bytes
+    return {
+        BYTES_PER_BYTE: written_bytes / (rate * seconds),
+        "disk MB/s": written_bytes / seconds / 1e6,
+        "IOPS": (after.operations - before.operations) / seconds,
+    }
 
 
 def of_brokers(before: Samples, after: Samples) -> list[dict[str, float]]:
@@ -74,13 +90,10 @@ def _of_broker(first: BrokerSample, last: BrokerSample, rate: float) -> dict[str
     """Every broker has a replica of every partition, so it stores records at the whole `rate`."""
     seconds = last.time - first.time
     stored_bytes = rate * seconds
-    written_bytes = last.written.bytes - first.written.bytes
     commits = last.commits - first.commits
     return {
-        BYTES_PER_BYTE: written_bytes / stored_bytes,
+        **of_volume(first.written, last.written, seconds, rate),
         **{name: (last.bytes_by_purpose[name] - first.bytes_by_purpose[name]) / stored_bytes for name in PURPOSES},
-        "disk MB/s": written_bytes / seconds / 1e6,
-        "IOPS": (last.written.operations - first.written.operations) / seconds,
         "commits/s": commits / seconds,
         COMMIT: 1000 * (last.commit_seconds - first.commit_seconds) / max(commits, 1),
         "replica fetches/s": (last.replica_fetches - first.replica_fetches) / seconds,

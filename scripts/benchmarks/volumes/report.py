@@ -7,6 +7,7 @@ from benchmarks.summary import number, spread
 from harness import Fields
 
 NOT_COUNTED = "the cores were the limit, so the run does not count"
+NONE_COUNTED = "**none: the cores were the limit**"
 CORES_HEAD = ["cores", "runs that count"]
 
 
@@ -28,7 +29,7 @@ def cores_cells(results: list[Fields]) -> list[str]:
     count = len(counted(results))
     return [
         f"{statistics.median(each['cores']['machine'] for each in shown(results)):.2f}",
-        f"{count} of {len(results)}" if count else "**none: the cores were the limit**",
+        f"{count} of {len(results)}" if count else NONE_COUNTED,
     ]
 
 

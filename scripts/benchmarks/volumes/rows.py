@@ -1,4 +1,4 @@
-"""What each row of the section runs."""
+"""What each row runs, and which rows the page has."""
 
 import dataclasses
 
@@ -23,6 +23,7 @@ class Row:
     shards: int = 4
     has_small_producer: bool = False
     has_pauses: bool = False
+    is_kafka: bool = False
     # The limits from the end of the warm-up on.
     changed_volume: SlowVolume | None = None
     warm_up_seconds: int = 10
@@ -55,6 +56,7 @@ ROWS = {
         BESIDE_BULK, volume=volume(60, 3000), figures=(COMMIT, SMALL_P50), producers=24, replicas=1, shards=32
     ),
     "default-32": Row("`default`", NARROW),
+    "kafka": Row("`default` on Apache Kafka", NARROW, is_kafka=True, warm_up_seconds=30, seconds=30),
     "default-96": Row("`default`", NARROW, producers=96),
     "delays": Row("`default`, with random delays", ERRATIC, producers=96, has_pauses=True),
     "few-iops": Row("`default`", volume(30, 720)),
@@ -68,3 +70,16 @@ ROWS = {
         CHANGE, description="`default`, limits doubled", volume=HALF_OF_NARROW, changed_volume=NARROW
     ),
 }
+# The rows of the page, with their file systems. The others serve for tuning, with `scripts/benchmark volume-rows`.
+PUBLISHED_ROWS = [
+    ("small-3", "xfs"),
+    ("default-32", "xfs"),
+    ("default-32", "ext4"),
+    ("kafka", "xfs"),
+    ("default-96", "xfs"),
+    ("default-96", "ext4"),
+    ("delays", "xfs"),
+    ("few-iops", "xfs"),
+    ("one-replica", "xfs"),
+    ("halved", "xfs"),
+]

@@ -24,7 +24,6 @@ from harness.commands import run_group
 from harness.interrupts import interrupt_on_termination, reclaim_directory
 from harness.plugin.isolation import NAMESPACES, WITH_LOOPBACK
 
-PAGE_RUNS_MAX = 3
 LOAD_SECONDS_MAX = 3600
 # Stalls are left out, because pauses and a busy machine cause many.
 WARNING, WARNINGS_MAX = " WARN (?!millrace::stall)", 3
@@ -61,7 +60,7 @@ Measure = Callable[[Run[RowType], Cluster, contextlib.ExitStack], Fields]
 
 
 def repeat_for_page(name: str, measure: Measure[RowType], run: Run[RowType], options: Options) -> Fields:
-    measure_row = partial(repeat, name, measure, run, min(options.runs, PAGE_RUNS_MAX), options.other_build)
+    measure_row = partial(repeat, name, measure, run, options.long_runs, options.other_build)
     # Saved runs would not alternate with those of the other build.
     part = f"{name} on {run.file_system}"
     measured = measure_row() if options.other_build else options.progress.once(part, measure_row)

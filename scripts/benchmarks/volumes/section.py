@@ -5,36 +5,28 @@ import statistics
 import paths
 from benchmarks.rivals import Options
 from benchmarks.summary import table
-from benchmarks.volumes import figures, report, run, runner
+from benchmarks.volumes import figures, kafka, report, run, runner
 from benchmarks.volumes.rows import (
     ERRATIC,
-    FILE_SYSTEMS,
     PAUSE_INTERVAL_SECONDS,
     PAUSE_SECONDS_MAX,
+    PUBLISHED_ROWS,
     ROUND_TRIP_SECONDS,
     ROWS,
     Row,
 )
-from harness import Fields
-
-OWN_FILE_SYSTEM = "the machine's"
-
-
-def file_systems_of(row: Row, wanted: list[str]) -> list[str]:
-    return wanted if row.volume else [OWN_FILE_SYSTEM]
+from harness import MIB, Fields
 
 
 def measure(options: Options) -> list[Fields]:
     return [
-        runner.repeat_for_page(name, run.measure, runner.Run(row, file_system, paths.MILLRACE), options)
-        for name, row in ROWS.items()
-        for file_system in file_systems_of(row, FILE_SYSTEMS)
+        runner.repeat_for_page(name, run.measure, runner.Run(ROWS[name], file_system, paths.MILLRACE), options)
+        for name, file_system in PUBLISHED_ROWS
     ]
 
 
 def describe_volume(row: Row) -> str:
-    if not row.volume or not row.volume.bytes_per_second:
-        return "the machine's disk"
+    assert row.volume and row.volume.bytes_per_second, "the page has only rows whose volumes have limits"
     return f"{row.volume.latency_seconds * 1000:g}; {row.volume.bytes_per_second / 1e6:g}; {row.volume.iops:,}"
 
 
@@ -46,7 +38,7 @@ def cells(result: Fields) -> list[str]:
     return [
         f"`{result['row']}`: {row.description}",
         describe_volume(row),
-        f"{row.replicas}; {row.shards}; {row.producers}",
+        f"{row.replicas}; {'none' if row.is_kafka else row.shards}; {row.producers}",
         result["file_system"],
         report.figures_cell(row.figures, runs),
         "; ".join(f"{statistics.median(replica):.2f}" for replica in zip(*ranked, strict=True)),
@@ -63,12 +55,15 @@ def render(results: list[Fields]) -> str:
 Each broker has a simulated volume in memory, whose writes have a latency, a bandwidth and a limit of IOPS. A round trip
 between brokers takes {ROUND_TRIP_SECONDS * 1000:g} ms. All runs are in real time, each on a new cluster.
 
-* The share is the part of a volume's bandwidth that carries the load's batches. A commit is a write to a journal.
+* The share is the part of a volume's bandwidth that carries the load's batches.
 * The small producer sends {run.SMALL_RECORDS_PER_SECOND} records of 1 KiB a second to another topic, with `acks=all`.
 * With random delays, {ERRATIC.delayed_share:.0%} of the writes take up to {delay_ms:g} ms longer, and
   each broker pauses for up to {PAUSE_SECONDS_MAX * 1000:g} ms about {1 / PAUSE_INTERVAL_SECONDS:g} times a second.
 * After a change of the limits, the rate has settled when it stays above {figures.SETTLED_SHARE} of that of the run's
   last {figures.STEADY_SECONDS} s.
+* Apache Kafka does not sync. The kernel delays its writes once a volume has {kafka.DIRTY_BYTES_MAX // MIB} MiB of dirty pages, so the
+  row shows its sustained rate. Linux's default allows gigabytes, which absorb longer bursts. Its metadata log is on the
+  machine's disk, and its JVMs use only the quick compiler, since they share the cores.
 * The cores are those that were busy on the whole machine, including the simulation. A run does not count if they, or
   one thread, were busy for more than {figures.BUSY_SHARE_MAX:.0%} of the time.
 

@@ -108,4 +108,8 @@ def test_headline_measures_the_capacity_of_both_brokers(cluster):
     *at_100_ms, at_20_ms = (min(figure["value"], figure["kafka_value"]) for figure in results["figures"])
     assert len(at_100_ms) == 2 and all(at_100_ms) and at_20_ms >= 0
     assert results["steps"][0]["limit"] and results["kafka"]["limit"]
+    for step, value in ((results["steps"][0], "value"), (results["kafka"], "kafka_value")):
+        assert [search["p99_ms"] for search in step["searches"]] == [100, 100, 100, 20]
+        points = [point for search in step["searches"][:3] for point in search["report"]["load_curve"]]
+        assert results["figures"][0][value] in [point["offered"] for point in points if point["is_best"]]
     assert not any(cluster.directory.iterdir())

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import math
+import re
 from pathlib import Path
 
 import pytest
@@ -38,19 +39,26 @@ def run_in_empty_directory(parent, *arguments):
     return result.stdout
 
 
+def to_number(text):
+    return float(text.replace(",", ""))
+
+
 # A closed loop needs seconds for its first acknowledgements on a busy machine.
 @pytest.mark.parametrize(
     ("steps", "scale"), [("small", 0.3), ("production", 1), ("latency,recovery,connections", 0.02)]
 )
-def test_headline_measures_the_figures_of_the_readme(directory, steps, scale):
+def test_headline_measures_the_published_figures(directory, steps, scale):
     output = run_in_empty_directory(directory, "headline", "--only", steps, "--scale", scale, "--json")
     figures = json.loads(output)["figures"]
     assert {figure["step"] for figure in figures} == set(steps.split(","))
-    readme = (paths.ROOT / "README.md").read_text()
+    page = (paths.ROOT / "bench/RESULTS.md").read_text()
     for figure in figures:
         assert figure["value"] > 0, figure
-        row = f"| {figure['label']} | {figure['published_millrace']} |"
-        assert readme.count(row), f"the README lacks the row {row}"
+        row = re.search(rf"(?m)^\| {re.escape(figure['label'])} \| {figure['unit']} \| (\S+)", page)
+        assert row, f"the results lack a row for {figure}"
+        printed = figure["published_millrace"].split()[0]
+        half_of_last_digit = 0.5 * 10 ** -len(printed.partition(".")[2])
+        assert abs(to_number(printed) - to_number(row[1])) <= half_of_last_digit + 1e-9, figure
 
 
 def test_scale_reports_throughput_cpu_time_and_efficiency_by_shards(directory):

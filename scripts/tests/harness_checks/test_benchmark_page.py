@@ -1,13 +1,14 @@
-"""scripts/benchmark continues from the sections that bench/RESULTS.md has."""
+"""scripts/benchmark continues from the sections that bench/RESULTS.md has, and the README repeats their figures."""
 
 import dataclasses
 
 import pytest
 
 import paths
-from benchmarks import capacity, origin, page
+from benchmarks import capacity, headline, origin, page, readme
 from benchmarks.progress import Progress
-from benchmarks.published import Origin, sections_of
+from benchmarks.published import Origin, section, sections_of
+from benchmarks.volumes import section as volumes
 from harness import run
 from release_check.source import digest
 
@@ -69,8 +70,39 @@ def test_a_page_with_a_wrapped_closing_line_is_left_as_it_is(results_page):
 
 def test_the_committed_page_can_be_continued():
     sections = sections_of(page.PAGE.read_text())
-    assert sections.keys() <= page.SECTIONS.keys()
-    assert "\n### Sizing model\n" in sections["three-brokers"].text
+    assert list(sections) == list(page.SECTIONS)
+    assert page.PAGE.read_text().startswith(page.introduction())
+
+
+def test_the_table_of_the_readme_has_the_published_figures():
+    results, text = page.PAGE.read_text(), page.README.read_text()
+    assert readme.with_table_of(results, text) == text, f"the table should be:\n{readme.table_of(results)}"
+    for label, cells in readme.ROWS.items():
+        # A row of the section `volumes` has no figure if the cores were its limit.
+        assert label in text or cells[0].section == "volumes"
+
+
+def volumes_page(kafka_was_limited_by_cores):
+    def result(row, file_system, share, were_the_limit=False):
+        cores = {"machine": 1, "were_the_limit": were_the_limit}
+        runs = [{"figures": {"share, %": share}, "brokers": [{"bytes per byte": 1}], "cores": cores}]
+        return {"row": row, "file_system": file_system, "runs": runs}
+
+    results = [
+        result("default-32", "ext4", 11),
+        result("default-32", "xfs", 22.5),
+        result("kafka", "xfs", 33, kafka_was_limited_by_cores),
+    ]
+    return section("volumes", volumes.render(results), FIRST).text
+
+
+def test_the_readme_compares_volumes_only_if_the_cores_were_not_the_limit():
+    around = "| a |\n\n## Performance\n\nText.\n\n{}\n\nText.\n\n| b |\n"
+    before = around.format("| old |\n|---|\n| 1 |")
+    head = "| figure | Millrace | Apache Kafka |\n|---|---|---|"
+    [label] = [label for label in readme.ROWS if "three replicas" in label]
+    assert readme.with_table_of(volumes_page(False), before) == around.format(f"{head}\n| {label} | 22.5 | 33 |")
+    assert readme.with_table_of(volumes_page(True), before) == around.format(head)
 
 
 def test_only_the_finished_parts_of_a_section_are_reused_until_it_is_complete(directory):
@@ -106,3 +138,24 @@ def test_the_peak_of_a_search_is_the_highest_rate_that_held_in_any_step():
 def test_a_search_in_which_no_rate_holds_has_no_costs():
     cells = capacity.row("Millrace", [search_report((200, "missed"))], of_kafka=0)
     assert cells == ["Millrace", "0 (0..0)", "", "0 (0..0)", "", "", "disk"]
+
+
+def test_the_headline_section_has_the_capacity_of_one_run_and_the_range_of_the_repeated_steps():
+    def figure(step, label, value, kafka_value=None):
+        return {"step": step, "label": label, "unit": "records", "value": value, "kafka_value": kafka_value}
+
+    def short_run(value):
+        steps = [{"name": "small", "limit": "disk", "caveats": []}]
+        return {"figures": [figure("small", "small records", value)], "steps": steps, "machine": {"warnings": []}}
+
+    report = search_report((200, "best"), (300, "held")) | {"warnings": []}
+    searches = [{"p99_ms": 100, "report": report}]
+    step = {"name": "capacity", "limit": "broker CPU", "caveats": [], "conditions": "one search", "searches": searches}
+    complete = short_run(7) | {"kafka": step}
+    complete["steps"].append(step)
+    complete["figures"].append(figure("capacity", "capacity in records per second, p99 of 100 ms", 2000, 1000))
+
+    text = section("headline", headline.render([complete, short_run(5), short_run(6)]), FIRST).text
+    assert "\n| small records | records | 6 (5..7) | disk |  |\n" in text
+    assert "\n* Apache Kafka: one search. The peak for 100 ms was 300 (300..300) records/s.\n" in text
+    assert readme.table_of(text).endswith("p99 of 100 ms | 2,000 | 1,000 |")

@@ -4,29 +4,30 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 
-use super::results::Measured;
+use super::results::{Measured, SearchReport};
+use crate::arguments::CapacityArguments;
 use crate::local::cluster::Cluster;
 use crate::local::figures::{broker_cpu_seconds, grouped, shortened};
 use crate::local::kafka::Kafka;
-use crate::local::layout::Layout;
+use crate::local::layout::{Layout, counted};
 use crate::local::site::Site;
 use crate::local::{disk_pauses, load, production};
+use crate::report::json::Report;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
-use crate::run::search::{SearchPlan, search};
+use crate::run::search::{SearchPlan, SearchResult, search};
 use crate::run::{limit, runner, setup};
 use crate::workload::arrivals::Arrivals;
 use crate::workload::{Settings, Workload};
 
 const P99_MS: u32 = 100;
 const LOW_P99_MS: u32 = 20;
-const SEARCHES: usize = 3;
-/// Each search starts at the result of the one before, and the first at this share of full speed.
+/// The first search starts at this share of full speed.
 const FIRST_SHARE: f64 = 0.85;
-/// The search for the low latency starts at this share of the capacity.
+/// The first search for the low latency starts at this share of the capacity.
 const LOW_LATENCY_SHARE: f64 = 0.6;
 const FIRST_FACTOR: f64 = 1.12;
 const SETTLE_SECONDS: f64 = 1.0;
@@ -35,6 +36,9 @@ const CONFIRM_SECONDS: f64 = 30.0;
 const STEADY_WITHIN: Duration = Duration::from_secs(60);
 /// A compiler that shares two cores with the load takes minutes.
 const KAFKA_STEADY_WITHIN: Duration = Duration::from_secs(300);
+/// What a search usually takes. Kafka misses more of its confirmations.
+const SEARCH_SECONDS: f64 = 200.0;
+const KAFKA_SEARCH_SECONDS: f64 = 250.0;
 /// Retention keeps up to two segments of a partition. The rest is for preallocation and delays.
 const SPACE_IN_SEGMENTS: u64 = 8;
 /// Kafka preallocates nothing and syncs a segment when it rolls, so its segments get as near to their default as fits.
@@ -50,11 +54,24 @@ const BROKER_SETTINGS: [(&str, &str); 5] = [
     ("millrace.pin.cores", "false"),
 ];
 
-/// The result of one search.
+/// The result of one search. Its figures are 0 if no rate was held.
+#[derive(Default)]
 struct Capacity {
     rate: f64,
     records_per_cpu_second: f64,
+    p50_ms: f64,
     limit: &'static str,
+}
+
+pub(super) fn expected_seconds(arguments: CapacityArguments) -> f64 {
+    let searches = arguments.searches + arguments.low_latency_searches;
+    STEADY_WITHIN.as_secs_f64() + SEARCH_SECONDS * searches as f64
+}
+
+/// Kafka has two warm-ups.
+pub(super) fn expected_kafka_seconds(arguments: CapacityArguments) -> f64 {
+    let searches = arguments.searches + arguments.low_latency_searches;
+    2.0 * KAFKA_STEADY_WITHIN.as_secs_f64() + KAFKA_SEARCH_SECONDS * searches as f64
 }
 
 /// Measures Millrace, or else that Apache Kafka.
@@ -62,10 +79,12 @@ pub(super) fn measure(
     site: &Site<'_>,
     layout: Layout,
     scale: f64,
+    arguments: CapacityArguments,
     kafka: Option<&Kafka>,
 ) -> Result<Measured> {
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
     let mut workload = shortened(&workload(site, layout, kafka)?, scale);
+    workload.subscriptions_per_topic = u32::try_from(arguments.subscriptions)?;
     let steady_within = kafka
         .map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN)
         .mul_f64(scale);
@@ -91,42 +110,80 @@ pub(super) fn measure(
         caveats.push("the broker and the generator shared cores".to_owned());
     }
     let confirm_seconds = (CONFIRM_SECONDS * scale).max(workload.duration().as_secs_f64());
-    let mut search = |p99_ms, from| {
-        disk_pauses::wait_until_over(site, scale).context("cannot write to the data directory")?;
-        search_from(
-            &mut cluster,
-            &workload,
-            &options,
-            p99_ms,
-            from,
-            confirm_seconds,
-        )
+    let mut searches = Vec::new();
+    // Each search starts at the result of the one before. The results are returned in ascending order.
+    let mut repeat_search = |count: usize, p99_ms: u32, mut from: f64| {
+        let mut results = Vec::new();
+        for _ in 0..count {
+            disk_pauses::wait_until_over(&site.directory, scale, site.interrupted)?;
+            let found = search_from(
+                &mut cluster,
+                &workload,
+                &options,
+                p99_ms,
+                from,
+                confirm_seconds,
+            )?;
+            let capacity = capacity_of(&found)?;
+            if capacity.rate > 0.0 {
+                from = capacity.rate;
+            }
+            results.push(capacity);
+            searches
+                .extend(Report::of_search(&found).map(|report| SearchReport { p99_ms, report }));
+        }
+        results.sort_by(|one, other| one.rate.total_cmp(&other.rate));
+        anyhow::Ok(results)
     };
-    let mut found: Vec<Capacity> = Vec::new();
-    for _ in 0..SEARCHES {
-        let from = found.last().map_or(estimate, |last| last.rate);
-        found.push(search(P99_MS, from)?.with_context(|| no_rate(P99_MS))?);
+    let results = repeat_search(arguments.searches, P99_MS, estimate)?;
+    let capacity = median(&results);
+    if capacity.rate == 0.0 {
+        bail!(no_rate(P99_MS));
     }
-    found.sort_by(|one, other| one.rate.total_cmp(&other.rate));
-    let median = &found[SEARCHES / 2];
-    if median.limit == limit::GENERATOR {
+    if capacity.limit == limit::GENERATOR {
         caveats.push("the generator was the limit: see --threads".to_owned());
     }
-    let at_low_latency = search(LOW_P99_MS, median.rate * LOW_LATENCY_SHARE)?;
-    caveats.extend(at_low_latency.is_none().then(|| no_rate(LOW_P99_MS)));
-    let low_latency_rate = at_low_latency.map_or(0.0, |found| found.rate);
+    let low_latency_from = capacity.rate * LOW_LATENCY_SHARE;
+    let low_latency_results =
+        repeat_search(arguments.low_latency_searches, LOW_P99_MS, low_latency_from)?;
+    let low_latency_rate = median(&low_latency_results).rate;
+    caveats.extend((low_latency_rate == 0.0).then(|| no_rate(LOW_P99_MS)));
     Ok(Measured {
-        values: vec![median.rate, median.records_per_cpu_second, low_latency_rate],
-        limit: Some(median.limit),
+        values: vec![
+            capacity.rate,
+            capacity.records_per_cpu_second,
+            low_latency_rate,
+        ],
+        limit: Some(capacity.limit),
         conditions: format!(
-            "keyed JSON in full lz4 batches, acks=all, a consumer group; each result was held for \
-             {confirm_seconds:.0} s; median of {SEARCHES} searches ({} to {}), and one search for \
-             {LOW_P99_MS} ms; CPU time includes the kernel's threads",
-            grouped(found[0].rate),
-            grouped(found[SEARCHES - 1].rate)
+            "keyed JSON in full lz4 batches, acks=all, {}; each result was held for \
+             {confirm_seconds:.0} s; {} for {P99_MS} ms, and {} for {LOW_P99_MS} ms; the producers' \
+             p50 at the capacity was {:.1} ms; CPU time includes the kernel's threads",
+            counted(arguments.subscriptions, "consumer group"),
+            describe(&results),
+            describe(&low_latency_results),
+            capacity.p50_ms
         ),
         caveats,
+        searches,
     })
+}
+
+/// Of an even number of ascending results, it is the lower of the two in the middle.
+fn median(results: &[Capacity]) -> &Capacity {
+    &results[(results.len() - 1) / 2]
+}
+
+fn describe(results: &[Capacity]) -> String {
+    let [lowest, .., highest] = results else {
+        return "one search".to_owned();
+    };
+    format!(
+        "median of {} searches ({} to {})",
+        results.len(),
+        grouped(lowest.rate),
+        grouped(highest.rate)
+    )
 }
 
 fn no_rate(p99_ms: u32) -> String {
@@ -186,7 +243,7 @@ fn search_from(
     p99_ms: u32,
     from: f64,
     confirm_seconds: f64,
-) -> Result<Option<Capacity>> {
+) -> Result<SearchResult> {
     let plan = SearchPlan {
         slo: &format!("p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0").parse()?,
         from,
@@ -202,16 +259,21 @@ fn search_from(
     if let Some(violation) = steps.find_map(|step| step.outcome.violations().pop()) {
         bail!(violation);
     }
+    Ok(found)
+}
+
+fn capacity_of(found: &SearchResult) -> Result<Capacity> {
     let Some(best) = found.best.map(|index| &found.steps[index]) else {
-        return Ok(None);
+        return Ok(Capacity::default());
     };
     let outcome = &best.outcome;
     let cpu_seconds = broker_cpu_seconds(outcome)? + outcome.utilization.kernel_cpu_seconds;
-    Ok(Some(Capacity {
+    Ok(Capacity {
         rate: best.offered,
         records_per_cpu_second: outcome.records() as f64 / cpu_seconds,
+        p50_ms: outcome.series.response.at(0.5) as f64 / 1000.0,
         limit: found.limit(),
-    }))
+    })
 }
 
 /// Runs a load that fails if it is stopped early.

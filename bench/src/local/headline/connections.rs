@@ -63,6 +63,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
         caveats: Vec::from_iter(
             shortage.map(|why| format!("fewer connections understate it: {why}")),
         ),
+        searches: Vec::new(),
     })
 }
 

@@ -70,6 +70,7 @@ pub(super) fn latency(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
             describe(&outcome.workload)
         ),
         caveats,
+        searches: Vec::new(),
     })
 }
 
@@ -96,6 +97,7 @@ fn throughput(runs: &[Outcome], planned: &Workload, conditions: String) -> Resul
         limit: runs.last().map(limit::of_run),
         conditions,
         caveats,
+        searches: Vec::new(),
     })
 }
 

@@ -1,4 +1,4 @@
-//! `headline`: measures the figures of the README's Performance table on this machine. Shell.
+//! `headline`: measures the headline figures of `bench/RESULTS.md` on this machine. Shell.
 
 mod capacity;
 mod connections;
@@ -10,7 +10,7 @@ mod results;
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use clap::ValueEnum as _;
 
 use super::disk_pauses;
@@ -25,7 +25,6 @@ use results::{Measured, Results};
 const OVERHEAD_SECONDS: f64 = 2.0;
 /// The fewest producers of any step. More generator threads than that would be idle.
 const PRODUCERS_MIN: usize = 8;
-const KAFKA_SECONDS: f64 = 1600.0;
 const PRODUCTION_BROKERS: usize = 3;
 
 pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Result<ExitCode> {
@@ -36,15 +35,17 @@ pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Re
         let is_compared = kafka.is_some() && *step == Step::Capacity;
         is_compared || arguments.only.is_empty() || arguments.only.contains(step)
     });
-    let estimate = |step: &Step| expected_seconds(*step) * arguments.scale + OVERHEAD_SECONDS;
+    let estimate =
+        |step: &Step| expected_seconds(*step, arguments) * arguments.scale + OVERHEAD_SECONDS;
     let mut estimates: Vec<f64> = steps.iter().map(estimate).collect();
     let kafka_index = estimates.len();
-    estimates.extend(kafka.as_ref().map(|_| KAFKA_SECONDS * arguments.scale));
+    let kafka_seconds = capacity::expected_kafka_seconds(arguments.capacity) * arguments.scale;
+    estimates.extend(kafka.as_ref().map(|_| kafka_seconds));
     let progress = Progress::new(estimates, arguments.local.quiet);
     let mut results = Results::new(site.machine.clone(), arguments.scale);
     for (index, step) in steps.into_iter().enumerate() {
         let layout = layout_of(step, arguments, site.cores.count);
-        let measuring = || measure(step, &site, layout, arguments.scale, None);
+        let measuring = || measure(step, &site, layout, arguments, None);
         let measured = progress.during(index, title(step), measuring);
         if site.is_interrupted() {
             results.interrupted = true;
@@ -56,7 +57,7 @@ pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Re
     }
     if let Some(kafka) = kafka.filter(|_| !results.interrupted) {
         let layout = layout_of(Step::Capacity, arguments, site.cores.count);
-        let measuring = || measure(Step::Capacity, &site, layout, arguments.scale, Some(&kafka));
+        let measuring = || measure(Step::Capacity, &site, layout, arguments, Some(&kafka));
         let measured = progress.during(kafka_index, "capacity of Apache Kafka", measuring);
         results.interrupted = site.is_interrupted();
         results.add_kafka(kafka.version, layout, measured);
@@ -73,23 +74,21 @@ fn measure(
     step: Step,
     site: &Site<'_>,
     layout: Layout,
-    scale: f64,
+    arguments: &HeadlineArguments,
     kafka: Option<&Kafka>,
 ) -> Result<Measured> {
-    let is_disk_idle =
-        disk_pauses::wait_until_over(site, scale).context("cannot write to the data directory")?;
+    let scale = arguments.scale;
+    let is_disk_idle = disk_pauses::wait_until_over(&site.directory, scale, site.interrupted)?;
     let mut measured = match step {
         Step::Small => loads::small(site, layout, scale),
         Step::Latency => loads::latency(site, layout, scale),
         Step::Recovery => recovery::measure(site, layout, scale),
         Step::Connections => connections::measure(site, layout, scale),
         Step::Production => loads::production(site, layout, scale),
-        Step::Capacity => capacity::measure(site, layout, scale, kafka),
+        Step::Capacity => capacity::measure(site, layout, scale, arguments.capacity, kafka),
     }?;
     if !is_disk_idle {
-        measured
-            .caveats
-            .push("the disk had pauses even without a load".to_owned());
+        measured.caveats.push(disk_pauses::NOT_IDLE.to_owned());
     }
     Ok(measured)
 }
@@ -132,12 +131,12 @@ fn title(step: Step) -> &'static str {
     }
 }
 
-fn expected_seconds(step: Step) -> f64 {
+fn expected_seconds(step: Step, arguments: &HeadlineArguments) -> f64 {
     match step {
         Step::Small | Step::Latency => 25.0,
         Step::Recovery => 85.0,
         Step::Production => 20.0,
-        Step::Capacity => 850.0,
+        Step::Capacity => capacity::expected_seconds(arguments.capacity),
         Step::Connections => 3.0,
     }
 }

@@ -103,6 +103,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
             grouped(killed.outcome.delivery.acked as f64)
         ),
         caveats: Vec::from_iter((bytes < FILL_BYTES as f64).then_some(caveat)),
+        searches: Vec::new(),
     })
 }
 

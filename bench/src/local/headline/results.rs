@@ -9,8 +9,9 @@ use crate::arguments::Step;
 use crate::local::figures::{grouped, paragraph, table};
 use crate::local::layout::Layout;
 use crate::local::site::Machine;
+use crate::report::json::Report;
 
-/// The rows of the README's table: the step that measures each, its label and its unit.
+/// The rows of the published table: the step that measures each, its label and its unit.
 const FIGURES: [(Step, &str, Unit); 10] = [
     (
         Step::Capacity,
@@ -74,6 +75,14 @@ pub(super) struct Measured {
     pub(super) conditions: String,
     /// Why the values are not comparable with the published ones.
     pub(super) caveats: Vec<String>,
+    pub(super) searches: Vec<SearchReport>,
+}
+
+/// One search for the capacity, with the report that the command `search` would give.
+#[derive(Debug, Serialize)]
+pub(super) struct SearchReport {
+    pub(super) p99_ms: u32,
+    pub(super) report: Report,
 }
 
 #[derive(Debug, Serialize)]
@@ -105,8 +114,8 @@ struct Figure {
     /// Of Apache Kafka on this machine.
     kafka_value: Option<f64>,
     unit: Unit,
-    published_millrace: &'static str,
-    published_kafka: &'static str,
+    published_millrace: String,
+    published_kafka: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -118,6 +127,8 @@ struct StepResult {
     limit: Option<&'static str>,
     caveats: Vec<String>,
     error: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    searches: Vec<SearchReport>,
 }
 
 impl Results {
@@ -147,14 +158,16 @@ impl Results {
         for (index, (_, label, unit)) in of_step.enumerate() {
             let row = published.iter().find(|row| row.label == label);
             let row = row.copied().unwrap_or_default();
+            let text_of =
+                |value: Option<f64>| value.map_or_else(String::new, |value| unit.text_of(value));
             let figure = Figure {
                 step,
                 label,
                 value: values.get(index).copied(),
                 kafka_value: None,
                 unit,
-                published_millrace: row.millrace,
-                published_kafka: row.kafka,
+                published_millrace: text_of(row.millrace),
+                published_kafka: text_of(row.kafka),
             };
             lines.push(format!("{label}: {}", figure.value_text()));
             self.figures.push(figure);
@@ -235,31 +248,29 @@ impl Results {
         vec![
             figure.label.to_owned(),
             format!("{mark}{}", figure.value_text()),
-            figure.published_millrace.to_owned(),
-            figure.published_kafka.to_owned(),
+            figure.published_millrace.clone(),
+            figure.published_kafka.clone(),
             figure.kafka_value.map(grouped).unwrap_or_default(),
         ]
     }
 }
 
 impl Figure {
-    /// The value in the unit of the published one.
     fn value_text(&self) -> String {
-        let Some(value) = self.value else {
-            return "failed".to_owned();
-        };
-        match self.unit {
-            Unit::Records if self.published_millrace.contains("million") => {
-                let millions = value / 1e6;
-                let decimals = if millions < 1.0 { 2 } else { 1 };
-                format!("{millions:.decimals$} million")
-            }
-            Unit::Records => grouped(value),
-            Unit::Milliseconds if value < 10.0 => format!("{value:.1} ms"),
-            Unit::Milliseconds => format!("{} ms", grouped(value)),
-            Unit::Seconds if value < 1.0 => format!("{value:.2} s"),
-            Unit::Seconds => format!("{value:.1} s"),
-            Unit::Kibibytes => format!("{value:.1} KiB"),
+        self.value
+            .map_or_else(|| "failed".to_owned(), |value| self.unit.text_of(value))
+    }
+}
+
+impl Unit {
+    fn text_of(self, value: f64) -> String {
+        match self {
+            Self::Records => grouped(value),
+            Self::Milliseconds if value < 10.0 => format!("{value:.1} ms"),
+            Self::Milliseconds => format!("{} ms", grouped(value)),
+            Self::Seconds if value < 1.0 => format!("{value:.2} s"),
+            Self::Seconds => format!("{value:.1} s"),
+            Self::Kibibytes => format!("{value:.1} KiB"),
         }
     }
 }
@@ -276,6 +287,7 @@ impl StepResult {
             limit: measured.limit,
             caveats: measured.caveats,
             error,
+            searches: measured.searches,
         };
         (result, measured.values)
     }
@@ -303,12 +315,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_rows_of_the_readme_are_exactly_those_that_are_measured() {
+    fn the_published_rows_are_exactly_those_that_are_measured() {
         let mut published: Vec<_> = published::rows().iter().map(|row| row.label).collect();
         let mut measured = FIGURES.map(|(_, label, _)| label);
         published.sort_unstable();
         measured.sort_unstable();
         assert_eq!(published, measured);
+        assert!(published::rows().iter().all(|row| row.millrace.is_some()));
     }
 
     #[test]
@@ -320,17 +333,18 @@ mod tests {
             limit: Some("disk"),
             conditions: "100 B".to_owned(),
             caveats: vec!["the generator was busy".to_owned()],
+            searches: Vec::new(),
         };
         results.add(Step::Small, layout, Ok(small));
         assert!(!results.has_failed());
         results.add(Step::Recovery, layout, Err(anyhow!("3 records lost")));
         assert!(results.has_failed());
+        assert!(results.figures[2].published_millrace.ends_with(" s"));
         let text = results.to_text();
         for expected in [
-            "* 7.3 million",
-            "* 0.42 million",
-            results.figures[0].published_millrace,
-            results.figures[0].published_kafka,
+            "* 7,340,000",
+            "* 420,000",
+            &results.figures[0].published_millrace,
             "small         1 broker with 1 shard, 1 generator thread; 100 B; limit: disk",
             "* the generator was busy",
             "recovery      FAILED: 3 records lost",
