@@ -125,7 +125,9 @@ def test_records_are_deleted_with_one_request_to_each_leader(cluster):
     fill(shell, "orders", [2] * 9, replicas=3)
     assert shell.column("topic delete-records orders --before 1 --execute", "deleted") == [1] * 9
     assert shell.column("topic describe orders orders --summary", "records") == [9]
-    requests = [node.metric("kafka_network_requestmetrics_requests_total", request="DeleteRecords") for node in cluster.nodes]
+    requests = [
+        node.metric("kafka_network_requestmetrics_requests_total", request="DeleteRecords") for node in cluster.nodes
+    ]
     assert requests == [1, 1, 1]
 
 
