@@ -116,21 +116,24 @@ fn a_diverging_follower_keeps_no_deleted_records() {
     }
 }
 
-/// Broker 2 starts on a slow disk, where opening a log takes several hundred milliseconds. The test searches for that time.
+/// The new replica on broker 2 cannot open before the controller knows its directory, and is reassigned meanwhile. Its
+/// deletion waits for a checkpoint, because a producer keeps writing to the second partition.
 #[test]
 fn a_replica_that_is_reassigned_while_it_opens_does_not_lead() {
-    let is_reached = (4_000..12_000).step_by(200).any(|reassigned_at| {
-        let script = vec![
-            request(1_000, 1, Produce(3, Acks::All)),
-            Planned::during(1_100..3_500, crash(2, Stop::Process)),
-            Planned::during(3_400..reassigned_at + 2_000, Fault::SlowDisk { broker: 2 }),
-            request(reassigned_at, 1, Reassign(&[1])),
-        ];
-        let report = run_without_violation(&plan_of(topic_on(&[1, 2]), script));
-        let event = "replicas that opened after their reassignment";
-        report.coverage.contains_key(event)
-    });
-    assert!(is_reached, "no reassignment has met an opening replica");
+    let topic = TopicPlan {
+        partitions: 2,
+        ..topic_on(&[1, 2])
+    };
+    let script = vec![
+        request(1_000, 1, Reassign(&[1])),
+        Planned::during(1_500..2_200, delay(2, CONTROLLERS[0])),
+        request(1_510, 1, Reassign(&[1, 2])),
+        request(1_900, 1, Reassign(&[1])),
+    ];
+    let mut plan = plan_of(topic, script);
+    plan.producers = 1;
+    plan.tuning.directories = 2;
+    assert_reaches(&plan, "replicas that opened after their reassignment");
 }
 
 /// Broker 2 has offset 0, but becomes the leader before it learns that the record is committed. Broker 1 must replace the
@@ -183,7 +186,8 @@ fn an_empty_partition_survives_an_interrupted_move() {
     }
 }
 
-/// The repaired replica on broker 2 starts where its lost log ended. It is elected before it can fetch from broker 1.
+/// The repaired replica on broker 2 starts where its lost log ended, which the journal shows after a crash. It is elected
+/// before it can fetch from broker 1.
 #[test]
 fn an_unclean_election_may_raise_the_log_start_offset() {
     let topic = TopicPlan {
@@ -196,8 +200,9 @@ fn an_unclean_election_may_raise_the_log_start_offset() {
     };
     let script = vec![
         request(1_000, 1, Produce(3, Acks::All)),
-        Planned::during(1_100..2_500, damage),
-        Planned::during(2_400..8_500, crash(1, Stop::Process)),
+        Planned::during(1_100..3_600, crash(2, Stop::Process)),
+        Planned::during(1_200..3_600, damage),
+        Planned::during(3_500..9_500, crash(1, Stop::Process)),
     ];
     assert_reaches(
         &plan_of(topic, script),
