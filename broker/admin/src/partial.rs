@@ -14,6 +14,7 @@ const LISTINGS_MAX: usize = 20;
 
 /// Tries every broker, and has later requests leave out those that are unreachable. Returns an error for each of them.
 pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
+    cluster.skip_unresponsive_servers();
     let mut addresses = BTreeMap::new();
     for id in cluster.brokers()?.into_keys() {
         addresses.insert(id, cluster.address_of(id)?);

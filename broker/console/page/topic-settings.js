@@ -25,7 +25,8 @@ function deleteRecordsCard(topic) {
     const plan = await callApi({ "plan-record-deletion": { topic, before, partition: numberOrNull(partition) } });
     // Only the records of the preview are deleted, although `end` or an age may mean more by now.
     const apply = async () => {
-      const newStarts = plan.rows.map((/** @type {unknown[]} */ [, index, , newStart]) => [index, newStart]);
+      const changedRows = plan.rows.filter((/** @type {unknown[]} */ [, , start, newStart]) => newStart !== start);
+      const newStarts = changedRows.map((/** @type {unknown[]} */ [, index, , newStart]) => [index, newStart]);
       await callApi({ change: { "delete-records": { topic, new_starts: newStarts } } });
       navigate(address(["topic", topic, "Partitions"]));
     };

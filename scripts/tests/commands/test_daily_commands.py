@@ -115,7 +115,9 @@ def test_a_shift_skips_only_so_many_records(cluster):
     commit(cluster, "billing", "orders", {0: 10, 1: 10})
     shell.run("topic delete-records orders -p 1 -p 1 --before 50 --execute")
     assert shell.column("group reset billing --to +1", "offset") == [11, 51]
-    shell.fails("group reset billing --topic orders --to +1 --execute", "no committed offset in orders-2")
+    assert shell.column("group reset billing --to -1", "offset") == [9, 50]
+    for shift in ("+1", "-1"):
+        shell.fails(f"group reset billing --topic orders --to {shift} --execute", "no committed offset in orders-2")
     assert shell.column("group describe billing", "committed") == [10, 10]
     assert b"check its name" in shell.attempt("group reset biling --topic orders --to start", status=0).stderr
 
@@ -147,10 +149,31 @@ def test_a_consumer_of_a_pattern_outlasts_the_deletion_of_a_topic(cluster):
             consumer.kill()
 
 
-def test_the_other_partitions_are_described_while_a_broker_hangs(cluster):
-    shell = start(cluster, 3)
-    fill(shell, "orders", [1, 1, 1])
-    with cluster.node(3).paused():
+def test_a_group_consumer_of_a_pattern_commits_the_other_topics_after_a_deletion(cluster):
+    """The topic is deleted while the consumer waits for its full pipe, so a commit finds that out before a fetch."""
+    shell = start(cluster)
+    records = 20_000
+    fill(shell, "test-a", [records])
+    fill(shell, "test-b", [1])
+    command = shell.command(f"consume --regex 'test-.*' -g readers -n {records + 1}")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=shell.environment) as consumer:
+        try:
+            assert read(consumer.stdout.fileno()).startswith(b"test-a-0-0")
+            shell.run("topic delete test-a")
+            wait_until(lambda: "test-a" not in shell.column("topic list", "topic"), "the topic is deleted")
+            output, errors = consumer.communicate(timeout=TIMEOUT)
+        finally:
+            consumer.kill()
+    assert consumer.returncode == 0 and output.endswith(b"test-b-0-0\n")
+    assert b'Topic "test-a" has been deleted' in errors
+    assert shell.column("group describe readers", "committed") == [1]
+
+
+def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_hangs(cluster):
+    fill(start(cluster, 3), "orders", [1, 1, 1])
+    hung = cluster.node(3)
+    shell = CommandLine(cluster.directory, f"-b {hung.address},{cluster.node(1).address}")
+    with hung.paused():
         for line in ("topic describe orders", "consume orders --last 3"):
             rows = json_lines(shell.attempt(f"{line} --json").stdout)
             assert sum(row.get("end") == 1 or "value" in row for row in rows) == 2

@@ -13,11 +13,12 @@ import paths
 from certificates import Authority
 from harness import TIMEOUT, Node, messages, millrace, run, wait_until
 from harness.health import probe
-from harness.metrics import LABEL, SAMPLE, Metrics
+from harness.metrics import LABEL, Metrics
 from harness.share_queue import Queue
 
 PROMTOOL = paths.SYSTEMS / "unpacked/usr/bin/promtool"
 ALERTS, DASHBOARD = paths.ROOT / "deploy/alerts.yaml", paths.ROOT / "deploy/dashboard.json"
+SAMPLE = re.compile(r"^([\w:]+)(?:\{(.*)\})? (\S+)$", re.MULTILINE)
 OWN_METRIC = r"(?:kafka|process|millrace|redpanda)_\w+"
 # Of Confluent Server: Apache Kafka has none of them either.
 COMMERCIAL = re.compile(

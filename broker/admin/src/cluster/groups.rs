@@ -335,12 +335,18 @@ impl Cluster {
             topics,
             ..Default::default()
         };
-        self.call_coordinator(group, &request, |response| {
-            response
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .try_for_each(|partition| check(partition.error_code))
+        self.retrying(|cluster| {
+            let coordinator = cluster.coordinator(group)?;
+            for topic in cluster.call(coordinator, &request)?.topics {
+                for partition in topic.partitions {
+                    if partition.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                        // This ends the retries if the topic has been deleted.
+                        cluster.topic(&topic.name)?;
+                    }
+                    check(partition.error_code)?;
+                }
+            }
+            Ok(())
         })
     }
 
@@ -393,8 +399,8 @@ impl Cluster {
         topic_partitions.sort_unstable();
         topic_partitions.dedup();
         self.check_leaders(&topic_partitions)?;
-        if let Position::Shift(0..) = position {
-            // A shift from the end would skip the whole partition, and one from a deleted offset would skip nothing.
+        if let Position::Shift(count) = position {
+            // A shift from the end would skip the partition, and a positive one from a deleted offset would skip nothing.
             for (partition, start) in self.offsets_at(&topic_partitions, EARLIEST)? {
                 let Some(offset) = committed.get_mut(&partition) else {
                     let (topic, index) = partition;
@@ -403,7 +409,9 @@ impl Cluster {
                         escaped(group)
                     );
                 };
-                *offset = start.max(*offset);
+                if count >= 0 {
+                    *offset = start.max(*offset);
+                }
             }
         }
         self.resolve_position(&topic_partitions, position, &committed)

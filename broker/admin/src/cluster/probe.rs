@@ -147,10 +147,14 @@ impl Cluster {
         if self.route.servers.len() < 2 || self.connections.contains_key(&ANY) {
             return;
         }
-        for server in self.route.servers.clone() {
-            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(&server));
+        for (index, server) in self.route.servers.clone().iter().enumerate() {
+            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(server));
             if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
                 self.connections.insert(ANY, connection);
+                // Later connections begin with this server too, unless the first has addresses of its own.
+                if self.route.local_addresses.is_empty() {
+                    self.route.servers.rotate_left(index);
+                }
                 return;
             }
         }

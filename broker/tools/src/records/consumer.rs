@@ -230,6 +230,13 @@ impl Consumer {
     }
 
     fn commit(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
+        while let Err(error) = self.commit_positions(cluster, listener) {
+            self.skip_deleted_topic(Err(error))?;
+        }
+        Ok(())
+    }
+
+    fn commit_positions(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         let positions = &self.reader.positions;
         let is_wanted = !positions.is_empty()
             && *positions != self.committed
