@@ -35,9 +35,9 @@ def render(results: list[Fields]) -> str:
     notes = "\nAt least one run noted:\n\n" + "".join(sorted(caveats)) if caveats else ""
     return f"""## Headline figures
 
-{len(results)} runs of [`millrace-bench headline`](README.md#headline-figures). Only the first measures the capacity, with
-`--kafka`. Except for the capacity, each broker has its default of one shard for each core, and shares the cores with
-the generator.
+{len(results)} runs of [`millrace-bench headline`](README.md#headline-figures). Only the first measures the capacity,
+with `--kafka`. Except for the capacity, each broker has its default of one shard for each core, and shares the cores
+with the generator.
 
 {table(["figure", "unit", MILLRACE, "limit", KAFKA], rows)}
 

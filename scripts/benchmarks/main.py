@@ -1,7 +1,7 @@
 """Measures the release build, and writes each finished section to bench/RESULTS.md and its figures to README.md.
 
 Without a name it measures the sections that the page lacks for this build, so an interrupted run continues, also on
-another machine. All of them take up to two hours, and need root, two cores, 50 GB of disk and an idle machine.
+another machine. Together those take up to two hours, and need root, two cores, 50 GB of disk and an idle machine.
 TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 import traceback
 from pathlib import Path
 
@@ -154,8 +155,10 @@ def main() -> None:
     failed = []
     for name in names:
         options = Options(arguments.runs, long_runs, other_build, Progress(reports / name))
+        began = time.monotonic()
         try:
             results = SECTIONS[name].measure(options)
+            print(f"the section {name} took {(time.monotonic() - began) / 60:.1f} minutes", flush=True)
             (reports / f"{name}.json").write_text(json.dumps(results))
             print(SECTIONS[name].render(results), flush=True)
             if is_published and name in page.SECTIONS:

@@ -6,6 +6,7 @@ import re
 from benchmarks import published
 from benchmarks.rivals import KAFKA, MILLRACE
 from benchmarks.summary import table
+from benchmarks.volumes import section as volumes
 from benchmarks.volumes.report import NONE_COUNTED
 
 TABLE = re.compile(r"(?ms)^## Performance$.*?^(?P<table>\|.*?\|)\n(?!\|)")
@@ -32,6 +33,10 @@ def side_by_side(section: str, row: dict[str, str]) -> tuple[Cell, Cell]:
     return Cell(section, row, MILLRACE), Cell(section, row, KAFKA)
 
 
+def on_volumes(row: str) -> Cell:
+    return Cell("volumes", {"row": volumes.label(row), "file system": "xfs"}, "result")
+
+
 # The label of each row, and its cells for Millrace and for Apache Kafka.
 ROWS = {
     "[capacity](bench/RESULTS.md#headline-figures) in records per second, p99 of 100 ms": side_by_side(
@@ -47,10 +52,8 @@ ROWS = {
     "RSS in MiB under that load, without the page cache": side_by_side(
         "one-broker", {"load": "`default`", "figure": "RSS, MiB"}
     ),
-    "[three replicas on slow volumes](bench/RESULTS.md#volumes-with-a-latency): % of the bandwidth that carries batches": (
-        Cell("volumes", {"row": "`default-32`: `default`", "file system": "xfs"}, "result"),
-        Cell("volumes", {"row": "`kafka`: `default` on Apache Kafka", "file system": "xfs"}, "result"),
-    ),
+    "% of the bandwidth that carries those batches, with three replicas on "
+    "[slow volumes with XFS](bench/RESULTS.md#volumes-with-a-latency)": (on_volumes("millrace"), on_volumes("kafka")),
 }
 
 

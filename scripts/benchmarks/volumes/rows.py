@@ -48,6 +48,8 @@ BESIDE_BULK = Row(
 )
 CHANGE = Row("`default`", NARROW, (SETTLING, SHARE), seconds=20)
 OWN_DISK = Row("`default`", None, (RATE,), replicas=1, shards=2, seconds=8)
+# On a faster volume, two cores would be the limit of Apache Kafka's three JVMs.
+COMPARED = Row("`default`", HALF_OF_NARROW, warm_up_seconds=20, seconds=20)
 
 ROWS = {
     "small-1": dataclasses.replace(BESIDE_BULK, replicas=1),
@@ -56,7 +58,6 @@ ROWS = {
         BESIDE_BULK, volume=volume(60, 3000), figures=(COMMIT, SMALL_P50), producers=24, replicas=1, shards=32
     ),
     "default-32": Row("`default`", NARROW),
-    "kafka": Row("`default` on Apache Kafka", NARROW, is_kafka=True, warm_up_seconds=30, seconds=30),
     "default-96": Row("`default`", NARROW, producers=96),
     "delays": Row("`default`, with random delays", ERRATIC, producers=96, has_pauses=True),
     "few-iops": Row("`default`", volume(30, 720)),
@@ -69,17 +70,20 @@ ROWS = {
     "doubled": dataclasses.replace(
         CHANGE, description="`default`, limits doubled", volume=HALF_OF_NARROW, changed_volume=NARROW
     ),
+    "millrace": dataclasses.replace(COMPARED, description="`default` on Millrace"),
+    "kafka": dataclasses.replace(COMPARED, description="`default` on Apache Kafka", is_kafka=True),
 }
 # The rows of the page, with their file systems. The others serve for tuning, with `scripts/benchmark volume-rows`.
 PUBLISHED_ROWS = [
     ("small-3", "xfs"),
     ("default-32", "xfs"),
     ("default-32", "ext4"),
-    ("kafka", "xfs"),
     ("default-96", "xfs"),
     ("default-96", "ext4"),
     ("delays", "xfs"),
     ("few-iops", "xfs"),
     ("one-replica", "xfs"),
     ("halved", "xfs"),
+    ("millrace", "xfs"),
+    ("kafka", "xfs"),
 ]

@@ -25,6 +25,10 @@ def measure(options: Options) -> list[Fields]:
     ]
 
 
+def label(name: str) -> str:
+    return f"`{name}`: {ROWS[name].description}"
+
+
 def describe_volume(row: Row) -> str:
     assert row.volume and row.volume.bytes_per_second, "the page has only rows whose volumes have limits"
     return f"{row.volume.latency_seconds * 1000:g}; {row.volume.bytes_per_second / 1e6:g}; {row.volume.iops:,}"
@@ -36,7 +40,7 @@ def cells(result: Fields) -> list[str]:
     # The replica that writes most limits the cluster, and is another one in each run.
     ranked = [sorted(broker[figures.BYTES_PER_BYTE] for broker in each["brokers"]) for each in report.shown(runs)]
     return [
-        f"`{result['row']}`: {row.description}",
+        label(result["row"]),
         describe_volume(row),
         f"{row.replicas}; {'none' if row.is_kafka else row.shards}; {row.producers}",
         result["file_system"],
@@ -50,6 +54,7 @@ def render(results: list[Fields]) -> str:
     setup = ["row", "volume: ms; MB/s; IOPS", "replicas; shards; producers", "file system"]
     head = [*setup, "result", "each replica's bytes per byte", *report.CORES_HEAD]
     delay_ms = ERRATIC.delay_seconds_max * 1000
+    dirty_mib = kafka.DIRTY_BYTES_MAX // MIB
     return f"""## Volumes with a latency
 
 Each broker has a simulated volume in memory, whose writes have a latency, a bandwidth and a limit of IOPS. A round trip
@@ -61,9 +66,10 @@ between brokers takes {ROUND_TRIP_SECONDS * 1000:g} ms. All runs are in real tim
   each broker pauses for up to {PAUSE_SECONDS_MAX * 1000:g} ms about {1 / PAUSE_INTERVAL_SECONDS:g} times a second.
 * After a change of the limits, the rate has settled when it stays above {figures.SETTLED_SHARE} of that of the run's
   last {figures.STEADY_SECONDS} s.
-* Apache Kafka does not sync. The kernel delays its writes once a volume has {kafka.DIRTY_BYTES_MAX // MIB} MiB of dirty pages, so the
-  row shows its sustained rate. Linux's default allows gigabytes, which absorb longer bursts. Its metadata log is on the
-  machine's disk, and its JVMs use only the quick compiler, since they share the cores.
+* The rows `millrace` and `kafka` compare the brokers, on volumes so slow that the cores suffice for three JVMs.
+  Apache Kafka's metadata log is on the machine's disk, and its JVMs use only the quick compiler.
+* Apache Kafka does not sync. The kernel delays its writes once a volume has {dirty_mib} MiB of dirty pages, so its
+  row shows the sustained rate. Linux's default allows gigabytes, which absorb longer bursts.
 * The cores are those that were busy on the whole machine, including the simulation. A run does not count if they, or
   one thread, were busy for more than {figures.BUSY_SHARE_MAX:.0%} of the time.
 

@@ -89,8 +89,9 @@ def volumes_page(kafka_was_limited_by_cores):
         return {"row": row, "file_system": file_system, "runs": runs}
 
     results = [
-        result("default-32", "ext4", 11),
-        result("default-32", "xfs", 22.5),
+        result("default-32", "xfs", 11),
+        result("millrace", "ext4", 12),
+        result("millrace", "xfs", 22.5),
         result("kafka", "xfs", 33, kafka_was_limited_by_cores),
     ]
     return section("volumes", volumes.render(results), FIRST).text
