@@ -34,6 +34,6 @@ def headline(*options: object) -> Fields:
 
 def wait_for_disk() -> list[str]:
     """Returns a warning if the disk has not become idle."""
-    command = [paths.BENCH, "wait-for-disk", "--data", paths.SCRATCH]
+    command = [str(paths.BENCH), "wait-for-disk", "--data", str(paths.SCRATCH)]
     generator = subprocess.run(command, stderr=subprocess.PIPE, text=True)
     return generator.stderr.splitlines()[:1] if generator.returncode else []

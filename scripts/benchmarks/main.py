@@ -124,7 +124,7 @@ def measure_feature(name: str, options: list[str]) -> None:
     runner = paths.SCRIPTS / "tests/run"
     release_build = {"TEST_BINARY": str(paths.MILLRACE), "TEST_BENCH": str(paths.BENCH)}
     file = Path(__file__).with_name(FEATURES[name])
-    os.execve(runner, [runner, "-s", "--long", file, *options], os.environ | release_build)
+    os.execve(runner, [str(runner), "-s", "--long", str(file), *options], os.environ | release_build)
 
 
 def main() -> None:
