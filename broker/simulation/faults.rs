@@ -3,9 +3,11 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::clients::{Client, admin, scripted};
+use super::clients::scripted::{self, ScriptedRequest};
+use super::clients::{Client, admin};
 use super::cluster::{CLIENTS, Cluster};
 use super::controller::CONTROLLERS;
+use super::corruption::Corruption;
 use super::data_loss::Loss;
 use super::host::{DiskFault, Stop, USUAL_LATENCY};
 use super::network::NetworkLatency;
@@ -83,16 +85,21 @@ impl Cluster<'_> {
                 ref transactional_id,
                 epoch,
             } => self.skip_epochs(transactional_id, epoch),
-            Fault::Request { broker, request } => {
-                let client = Client::new(&self.context, "script");
-                let topic = self.plan.topics[0].name.clone();
-                self.spawn_client(scripted::send(client, broker, topic, request));
-            }
-            Fault::Corrupt(ref corruption) => {
-                if self.corrupt(corruption).is_none() {
-                    world.report("ScriptSucceeds", format!("{corruption:?} is not possible"));
-                }
-            }
+            Fault::Request { broker, request } => self.send_scripted(broker, request),
+            Fault::Corrupt(ref corruption) => self.corrupt_as_scripted(corruption),
+        }
+    }
+
+    fn send_scripted(&mut self, broker: MachineId, request: ScriptedRequest) {
+        let client = Client::new(&self.context, "script");
+        let topic = self.plan.topics[0].name.clone();
+        self.spawn_client(scripted::send(client, broker, topic, request));
+    }
+
+    fn corrupt_as_scripted(&mut self, corruption: &Corruption) {
+        if self.corrupt(corruption).is_none() {
+            let detail = format!("{corruption:?} is not possible");
+            self.env.world.report("ScriptSucceeds", detail);
         }
     }
 
