@@ -63,6 +63,12 @@ struct Capacity {
     limit: &'static str,
 }
 
+/// The rate at which the first search starts, and the warnings of the warm-up.
+struct Estimate {
+    rate: f64,
+    caveats: Vec<String>,
+}
+
 pub(super) fn expected_seconds(arguments: CapacityArguments) -> f64 {
     let searches = arguments.searches + arguments.low_latency_searches;
     STEADY_WITHIN.as_secs_f64() + SEARCH_SECONDS * searches as f64
@@ -85,27 +91,13 @@ pub(super) fn measure(
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
     let mut workload = shortened(&workload(site, layout, kafka)?, scale);
     workload.subscriptions_per_topic = u32::try_from(arguments.subscriptions)?;
-    let steady_within = kafka
-        .map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN)
-        .mul_f64(scale);
     // Kafka syncs a segment when it rolls, so each of its runs gets a new topic.
     let options = RunOptions {
         keep_topics: kafka.is_none(),
         ..cluster.options()
     };
-    let mut warm = warm_up(&mut cluster, &mut workload, &options, steady_within)?;
-    let estimate = warm.records_rate() * FIRST_SHARE;
-    if kafka.is_some() {
-        // A fixed rate has smaller requests, so the compiler gets other code.
-        let mut at_fixed_rate = Workload {
-            arrivals: Arrivals::Fixed,
-            producer_rate: estimate * LOW_LATENCY_SHARE,
-            ..workload.clone()
-        };
-        warm = warm_up(&mut cluster, &mut at_fixed_rate, &options, steady_within)?;
-    }
-    let mut caveats = warm.warnings;
-    caveats.retain(|warning| warning == runner::NOT_STEADY);
+    let Estimate { rate, mut caveats } =
+        estimate(&mut cluster, &mut workload, &options, scale, kafka)?;
     if !cluster.confine_brokers()? {
         caveats.push("the broker and the generator shared cores".to_owned());
     }
@@ -135,7 +127,7 @@ pub(super) fn measure(
         results.sort_by(|one, other| one.rate.total_cmp(&other.rate));
         anyhow::Ok(results)
     };
-    let results = repeat_search(arguments.searches, P99_MS, estimate)?;
+    let results = repeat_search(arguments.searches, P99_MS, rate)?;
     let capacity = median(&results);
     if capacity.rate == 0.0 {
         bail!(no_rate(P99_MS));
@@ -167,6 +159,33 @@ pub(super) fn measure(
         caveats,
         searches,
     })
+}
+
+/// Warms the broker up, and estimates its capacity from its rate at full speed.
+fn estimate(
+    cluster: &mut Cluster<'_>,
+    workload: &mut Workload,
+    options: &RunOptions,
+    scale: f64,
+    kafka: Option<&Kafka>,
+) -> Result<Estimate> {
+    let steady_within = kafka
+        .map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN)
+        .mul_f64(scale);
+    let mut warm = warm_up(cluster, workload, options, steady_within)?;
+    let rate = warm.records_rate() * FIRST_SHARE;
+    if kafka.is_some() {
+        // A fixed rate has smaller requests, so the compiler gets other code.
+        let mut at_fixed_rate = Workload {
+            arrivals: Arrivals::Fixed,
+            producer_rate: rate * LOW_LATENCY_SHARE,
+            ..workload.clone()
+        };
+        warm = warm_up(cluster, &mut at_fixed_rate, options, steady_within)?;
+    }
+    let mut caveats = warm.warnings;
+    caveats.retain(|warning| warning == runner::NOT_STEADY);
+    Ok(Estimate { rate, caveats })
 }
 
 /// Of an even number of ascending results, it is the lower of the two in the middle.
