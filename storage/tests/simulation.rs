@@ -1,11 +1,6 @@
 //! The simulation over a bounded sample of seeds.
 //! `MILLRACE_STORAGE_SEEDS=0..10000` runs that range instead.
 
-#![expect(
-    clippy::print_stdout,
-    reason = "seeds are for whoever reads the test's output"
-)]
-
 #[path = "../simulation/mod.rs"]
 mod simulation;
 
