@@ -22,7 +22,7 @@ use protocol::types::Uuid;
 
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::group_coordinator;
-use crate::api::describe_groups::ENTRIES_PER_GROUP;
+use crate::api::common::group_descriptions::ENTRIES_PER_GROUP;
 use crate::api::list_offsets::leader_offsets;
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};

@@ -1,16 +1,22 @@
-//! Builds a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
+//! Builds the response to a request that describes groups of any one type. Shell.
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::{share_group_describe_response, streams_group_describe_response};
+use protocol::messages::{
+    consumer_group_describe_response, describe_groups_response, share_group_describe_response,
+    streams_group_describe_response,
+};
 
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::error_codes::ErrorCodes;
-use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::{Call, CloseReason, Outcome};
 
-/// The fields that the `DescribedGroup` of both responses has.
+/// The cost of describing one group, in entries of long work.
+pub(crate) const ENTRIES_PER_GROUP: usize = 10;
+
+/// The fields that the `DescribedGroup` of every such response has.
 pub(crate) trait GroupDescription: Default {
+    fn has_error(&self) -> bool;
     fn set_group_id(&mut self, group_id: String);
     fn set_authorized_operations(&mut self, operations: i32);
     fn set_error(&mut self, error: ApiError);
@@ -19,6 +25,10 @@ pub(crate) trait GroupDescription: Default {
 macro_rules! group_description {
     ($group:ty, $message_of:path) => {
         impl GroupDescription for $group {
+            fn has_error(&self) -> bool {
+                self.error_code != ErrorCode::None.code()
+            }
+
             fn set_group_id(&mut self, group_id: String) {
                 self.group_id = group_id;
             }
@@ -35,6 +45,14 @@ macro_rules! group_description {
     };
 }
 
+group_description!(
+    describe_groups_response::DescribedGroup,
+    ApiError::custom_message
+);
+group_description!(
+    consumer_group_describe_response::DescribedGroup,
+    ApiError::custom_message
+);
 group_description!(share_group_describe_response::DescribedGroup, share_message);
 group_description!(
     streams_group_describe_response::DescribedGroup,
@@ -65,13 +83,11 @@ pub(crate) async fn describe_all<G: GroupDescription, M: ErrorCodes>(
         pieces.spend(ENTRIES_PER_GROUP).await;
         let mut group = G::default();
         match describe_one(call, &group_id).await {
-            Ok(described) => {
-                group = described;
-                if include_authorized_operations {
-                    group.set_authorized_operations(call.authorizer().group_operations(&group_id));
-                }
-            }
+            Ok(described) => group = described,
             Err(error) => group.set_error(error),
+        }
+        if include_authorized_operations && !group.has_error() {
+            group.set_authorized_operations(call.authorizer().group_operations(&group_id));
         }
         group.set_group_id(group_id);
         response.add(response_of(group), 1).await?;
