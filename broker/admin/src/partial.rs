@@ -14,7 +14,6 @@ const LISTINGS_MAX: usize = 20;
 
 /// Tries every broker, and has later requests leave out those that are unreachable. Returns an error for each of them.
 pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
-    cluster.skip_unresponsive_servers();
     let mut addresses = BTreeMap::new();
     for id in cluster.brokers()?.into_keys() {
         addresses.insert(id, cluster.address_of(id)?);
@@ -23,7 +22,7 @@ pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
     let mut failures = Vec::new();
     for (id, outcome) in cluster.probe(addresses)? {
         if let Err(reason) = outcome {
-            cluster.skipped_brokers.insert(id);
+            cluster.skipped_brokers.insert(id, reason.to_string());
             failures.push(anyhow!("the result lacks what broker {id} knows: {reason}"));
         }
     }

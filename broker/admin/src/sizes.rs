@@ -54,9 +54,9 @@ pub fn of_partitions(
         }
     }
     for broker in brokers {
-        if cluster.skipped_brokers.contains(&broker) {
+        if let Some(reason) = cluster.skipped_brokers.get(&broker) {
             failures.push(anyhow!(
-                "the replicas on broker {broker} are not counted: it is unreachable"
+                "the replicas on broker {broker} are not counted: it is unreachable: {reason}"
             ));
             continue;
         }

@@ -177,6 +177,7 @@ def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_han
         for line in ("topic describe orders", "consume orders --last 3"):
             rows = json_lines(shell.attempt(f"{line} --json").stdout)
             assert sum(row.get("end") == 1 or "value" in row for row in rows) == 2
+        assert shell.fails("topic size orders --json", "broker 3", "no response within 5 s")
 
 
 def test_the_lag_of_a_share_group_leaves_out_deleted_records(cluster):

@@ -96,7 +96,7 @@ pub struct Survey {
 pub fn describe_all(cluster: &mut Cluster) -> Result<Survey> {
     let mut addresses = BTreeMap::new();
     for broker in cluster.brokers()?.into_keys() {
-        if !cluster.skipped_brokers.contains(&broker) {
+        if !cluster.skipped_brokers.contains_key(&broker) {
             addresses.insert(broker, cluster.address_of(broker)?);
         }
     }

@@ -4,9 +4,11 @@ use std::slice;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use client::Connection;
 use protocol::codec::Request;
 use runtime::clock;
 
+use crate::cluster::probe::PROBE_TIMEOUT;
 use crate::cluster::{ANY, Cluster, DeadlineExceeded};
 
 impl Cluster {
@@ -19,7 +21,11 @@ impl Cluster {
                 Err(_) => self.connections.clear(),
             }
         }
-        self.connect_to_first_reachable()?;
+        let connection = match self.connect_to_responsive_server() {
+            Some(connection) => connection,
+            None => self.connect_to_first_reachable()?,
+        };
+        self.connections.insert(ANY, connection);
         self.call_node(ANY, request)
     }
 
@@ -57,15 +63,31 @@ impl Cluster {
         result
     }
 
+    /// Connects to the first bootstrap broker that responds in time, if there is a choice. A broker that is starting or
+    /// hangs accepts a connection, and then does not respond.
+    pub(super) fn connect_to_responsive_server(&mut self) -> Option<Connection> {
+        if self.route.servers.len() < 2 {
+            return None;
+        }
+        for (index, server) in self.route.servers.clone().iter().enumerate() {
+            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(server));
+            if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
+                // Later connections begin with this server too, unless the first has addresses of its own.
+                if self.route.local_addresses.is_empty() {
+                    self.route.servers.rotate_left(index);
+                }
+                return Some(connection);
+            }
+        }
+        None
+    }
+
     /// Tries each bootstrap broker once, even after an error that is not retriable.
-    fn connect_to_first_reachable(&mut self) -> Result<()> {
+    fn connect_to_first_reachable(&self) -> Result<Connection> {
         let mut reasons = Vec::new();
         for server in &self.route.servers {
             match self.connect(ANY, slice::from_ref(server)) {
-                Ok(connection) => {
-                    self.connections.insert(ANY, connection);
-                    return Ok(());
-                }
+                Ok(connection) => return Ok(connection),
                 Err(error) if error.is::<DeadlineExceeded>() => return Err(error),
                 Err(error) => reasons.push(error.to_string()),
             }

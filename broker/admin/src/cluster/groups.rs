@@ -113,7 +113,7 @@ impl Cluster {
             let mut groups = Vec::new();
             let mut bytes = 0;
             for node in cluster.brokers()?.into_keys() {
-                if cluster.skipped_brokers.contains(&node) {
+                if cluster.skipped_brokers.contains_key(&node) {
                     continue;
                 }
                 let response = cluster.call(node, &ListGroupsRequest::default())?;

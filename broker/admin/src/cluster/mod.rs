@@ -26,7 +26,7 @@ pub mod transactions;
 mod users;
 pub mod voters;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::mem;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::rc::Rc;
@@ -95,8 +95,8 @@ pub struct Cluster {
     brokers: BTreeMap<i32, MetadataResponseBroker>,
     topics: BTreeMap<String, Rc<MetadataResponseTopic>>,
     coordinators: BTreeMap<String, i32>,
-    /// Unreachable brokers, which [`Self::with_leader`] and [`Self::groups`] leave out.
-    pub skipped_brokers: BTreeSet<i32>,
+    /// Unreachable brokers, which [`Self::with_leader`] and [`Self::groups`] leave out. Each has the reason.
+    pub skipped_brokers: BTreeMap<i32, String>,
 }
 
 impl Cluster {
@@ -120,7 +120,7 @@ impl Cluster {
             brokers: BTreeMap::new(),
             topics: BTreeMap::new(),
             coordinators: BTreeMap::new(),
-            skipped_brokers: BTreeSet::new(),
+            skipped_brokers: BTreeMap::new(),
         })
     }
 
@@ -219,9 +219,10 @@ impl Cluster {
     fn connection(&mut self, node: i32) -> Result<&mut Connection> {
         let connection = match self.connections.remove(&node) {
             Some(connection) => connection,
-            None if node == ANY => {
-                self.retrying(|cluster| cluster.connect(ANY, &cluster.route.servers))?
-            }
+            None if node == ANY => match self.connect_to_responsive_server() {
+                Some(connection) => connection,
+                None => self.retrying(|cluster| cluster.connect(ANY, &cluster.route.servers))?,
+            },
             None => {
                 let address = self.address_of(node)?;
                 let (host, port) = &address;

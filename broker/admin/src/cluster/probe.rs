@@ -1,9 +1,9 @@
 //! Finds out which brokers respond, without a long wait for those that do not. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
-use std::{io, slice};
 
 use anyhow::{Result, anyhow};
 use client::{Connection, ConnectionError, NodeIdentity};
@@ -139,25 +139,6 @@ impl Cluster {
             return Ok(route.local_addresses.clone());
         }
         Ok(server.to_socket_addrs()?.collect())
-    }
-
-    /// Connects to the first bootstrap broker that responds in time, if there is a choice. A broker that is starting or
-    /// hangs accepts a connection, and then does not respond.
-    pub fn skip_unresponsive_servers(&mut self) {
-        if self.route.servers.len() < 2 || self.connections.contains_key(&ANY) {
-            return;
-        }
-        for (index, server) in self.route.servers.clone().iter().enumerate() {
-            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(server));
-            if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
-                self.connections.insert(ANY, connection);
-                // Later connections begin with this server too, unless the first has addresses of its own.
-                if self.route.local_addresses.is_empty() {
-                    self.route.servers.rotate_left(index);
-                }
-                return;
-            }
-        }
     }
 
     /// Sends the request to a broker or to [`ANY`]. Returns `None` if there is no response within `timeout`.

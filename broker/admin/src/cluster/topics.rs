@@ -158,7 +158,8 @@ impl Cluster {
         topic_partitions.retain(|topic_partition| {
             self.topics.contains_key(&topic_partition.0)
                 && self.partition(topic_partition).is_ok_and(|partition| {
-                    partition.leader_id >= 0 && !self.skipped_brokers.contains(&partition.leader_id)
+                    partition.leader_id >= 0
+                        && !self.skipped_brokers.contains_key(&partition.leader_id)
                 })
         });
         Ok(topic_partitions)

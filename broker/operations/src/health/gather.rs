@@ -180,7 +180,6 @@ fn probe_brokers(cluster: &mut Cluster, evidence: &mut Evidence) -> Result<i32> 
         include_fenced_brokers: true,
         ..Default::default()
     };
-    cluster.skip_unresponsive_servers();
     let listed = cluster.call_with_failover(&request)?;
     evidence.is_bootstrap_remote = cluster.is_bootstrap_remote();
     let Some(source) = probe_listed(cluster, listed, evidence)? else {

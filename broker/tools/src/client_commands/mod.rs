@@ -119,7 +119,6 @@ fn run<T: Args + Action>(command: CommandArguments<T>) -> ExitCode {
 }
 
 fn connect(mut cluster: Cluster) -> Result<Cluster> {
-    cluster.skip_unresponsive_servers();
     match (
         cluster.connect_and_authenticate(),
         cluster.property(PROFILE_PROPERTY),

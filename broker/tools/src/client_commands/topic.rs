@@ -163,6 +163,8 @@ impl Action for TopicAction {
                 output.table(&table)
             }
             Self::Size { topics, partitions } => {
+                // The sizes name those of the unreachable brokers that have replicas of the topics.
+                skip_unreachable_brokers(cluster)?;
                 let sizes = partition_sizes(cluster, &topics, output)?;
                 output.table(&size_table(&sizes, partitions, output.is_json))
             }

@@ -66,7 +66,6 @@ struct Bundle<'a> {
 
 pub(super) fn run(cluster: &mut Cluster, arguments: &BundleArguments) -> Result<u8> {
     let began = time(clock::now_ms());
-    cluster.skip_unresponsive_servers();
     let listed = cluster.within(PART_TIMEOUT, Cluster::brokers)?;
     let default_name = || format!("millrace-bundle-{}", began.replace(':', "")).into();
     let directory = arguments.directory.clone().unwrap_or_else(default_name);
@@ -145,7 +144,7 @@ impl Bundle<'_> {
             match outcome {
                 Ok(_) => self.add_broker(id, &addresses[&id].0)?,
                 Err(reason) => {
-                    self.cluster.skipped_brokers.insert(id);
+                    self.cluster.skipped_brokers.insert(id, reason.to_string());
                     let error = anyhow!("it is unreachable: {reason}");
                     self.note(&Node::Broker(id).to_string(), &error);
                 }
@@ -276,7 +275,7 @@ fn voter_addresses(
 fn check_no_topic_hidden(cluster: &mut Cluster) -> Result<()> {
     let mut state = describe_assignments(cluster)?;
     let skipped = &cluster.skipped_brokers;
-    state.brokers.retain(|id, _| !skipped.contains(id));
+    state.brokers.retain(|id, _| !skipped.contains_key(id));
     let sizes = describe_sizes(cluster, &state)?;
     check_topics_visible(cluster, &state, &sizes)
 }

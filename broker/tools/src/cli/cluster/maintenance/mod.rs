@@ -152,7 +152,6 @@ fn poll(
 }
 
 fn describe(cluster: &mut Cluster) -> Result<Leadership> {
-    cluster.skip_unresponsive_servers();
     let state = describe_assignments(cluster)?;
     let in_maintenance =
         on_capable_broker(&state, |broker| cluster.brokers_in_maintenance(broker))?;
