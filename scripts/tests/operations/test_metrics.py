@@ -13,12 +13,11 @@ import paths
 from certificates import Authority
 from harness import TIMEOUT, Node, messages, millrace, run, wait_until
 from harness.health import probe
-from harness.metrics import LABEL, Metrics
+from harness.metrics import Metrics
 from harness.share_queue import Queue
 
 PROMTOOL = paths.SYSTEMS / "unpacked/usr/bin/promtool"
 ALERTS, DASHBOARD = paths.ROOT / "deploy/alerts.yaml", paths.ROOT / "deploy/dashboard.json"
-SAMPLE = re.compile(r"^([\w:]+)(?:\{(.*)\})? (\S+)$", re.MULTILINE)
 OWN_METRIC = r"(?:kafka|process|millrace|redpanda)_\w+"
 # Of Confluent Server: Apache Kafka has none of them either.
 COMMERCIAL = re.compile(
@@ -99,7 +98,7 @@ def queries(file):
 
 
 def selectors_without_series(file, scraped):
-    series = [(name, dict(LABEL.findall(labels))) for name, labels, _ in SAMPLE.findall(scraped)]
+    series = Metrics(scraped).series()
 
     def has_series(name, matchers):
         equal = dict(re.findall(r'\b(request|clientid)="(\w+)"', matchers))
