@@ -266,7 +266,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       initContainers:
         - name: configure
-          image: "millrace:1.1.0"
+          image: "millrace:1.2.0"
           imagePullPolicy: IfNotPresent
           resources: {"limits":{"cpu":"2","memory":"2Gi"}}
           securityContext:
@@ -291,7 +291,7 @@ spec:
             - {name: config, mountPath: /mnt/shared/config}
       containers:
         - name: kafka
-          image: "millrace:1.1.0"
+          image: "millrace:1.2.0"
           imagePullPolicy: IfNotPresent
           resources: {"limits":{"cpu":"2","memory":"2Gi"}}
           securityContext:

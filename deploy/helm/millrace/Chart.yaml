@@ -2,6 +2,6 @@ apiVersion: v2
 name: millrace
 description: A cluster of Millrace, a Kafka-compatible broker
 type: application
-version: 1.1.0
-appVersion: "1.1.0"
+version: 1.2.0
+appVersion: "1.2.0"
 kubeVersion: ">=1.27.0-0"
