@@ -69,7 +69,10 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     apply_retention(shard, &partition, &config, now_ms).await?;
     // A failure of one of these three operations does not prevent the others.
     let remote_deletion = delete_objects(shard, id).await;
+    // Each of them may wait long for the store, so the next uses the config that applies then.
+    let config = shard.topic_config(&shard.image(), topic);
     let local_deletion = apply_local_retention(shard, log, &config, now_ms).await;
+    let config = shard.topic_config(&shard.image(), topic);
     let copy = if config.tier == RemoteStorageMode::Copies && partition.is_led_here() {
         copy_next(shard, log, config.remote_copy_lag, now_ms).await
     } else {
