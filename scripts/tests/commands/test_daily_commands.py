@@ -177,6 +177,13 @@ def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_han
         for line in ("topic describe orders", "consume orders --last 3"):
             rows = json_lines(shell.attempt(f"{line} --json").stdout)
             assert sum(row.get("end") == 1 or "value" in row for row in rows) == 2
+
+
+def test_sizes_do_not_wait_for_a_hung_broker(cluster):
+    cluster.start(3, settings={"broker.session.timeout.ms": 120_000})  # it is not fenced meanwhile
+    shell = CommandLine(cluster.directory, f"-b {cluster.node(1).address}")
+    fill(shell, "orders", [1, 1, 1])
+    with cluster.node(3).paused():
         assert shell.fails("topic size orders --json", "broker 3", "no response within 5 s")
 
 

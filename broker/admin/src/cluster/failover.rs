@@ -8,7 +8,7 @@ use client::Connection;
 use protocol::codec::Request;
 use runtime::clock;
 
-use crate::cluster::probe::PROBE_TIMEOUT;
+use crate::cluster::probe::{PROBE_TIMEOUT, is_rejection};
 use crate::cluster::{ANY, Cluster, DeadlineExceeded};
 
 impl Cluster {
@@ -21,7 +21,7 @@ impl Cluster {
                 Err(_) => self.connections.clear(),
             }
         }
-        let connection = match self.connect_to_responsive_server() {
+        let connection = match self.connect_to_responsive_server()? {
             Some(connection) => connection,
             None => self.connect_to_first_reachable()?,
         };
@@ -65,21 +65,27 @@ impl Cluster {
 
     /// Connects to the first bootstrap broker that responds in time, if there is a choice. A broker that is starting or
     /// hangs accepts a connection, and then does not respond.
-    pub(super) fn connect_to_responsive_server(&mut self) -> Option<Connection> {
+    ///
+    /// # Errors
+    /// A broker rejects the credentials. The others are not tried, because failed authentications may lock an account.
+    pub(super) fn connect_to_responsive_server(&mut self) -> Result<Option<Connection>> {
         if self.route.servers.len() < 2 {
-            return None;
+            return Ok(None);
         }
         for (index, server) in self.route.servers.clone().iter().enumerate() {
             let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(server));
-            if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
-                // Later connections begin with this server too, unless the first has addresses of its own.
-                if self.route.local_addresses.is_empty() {
-                    self.route.servers.rotate_left(index);
-                }
-                return Some(connection);
+            let connection = match self.within(PROBE_TIMEOUT, connect) {
+                Ok(connection) => connection,
+                Err(error) if is_rejection(&error) => return Err(error),
+                Err(_) => continue,
+            };
+            // Later connections begin with this server too, unless the first has addresses of its own.
+            if self.route.local_addresses.is_empty() {
+                self.route.servers.rotate_left(index);
             }
+            return Ok(Some(connection));
         }
-        None
+        Ok(None)
     }
 
     /// Tries each bootstrap broker once, even after an error that is not retriable.

@@ -219,7 +219,7 @@ impl Cluster {
     fn connection(&mut self, node: i32) -> Result<&mut Connection> {
         let connection = match self.connections.remove(&node) {
             Some(connection) => connection,
-            None if node == ANY => match self.connect_to_responsive_server() {
+            None if node == ANY => match self.connect_to_responsive_server()? {
                 Some(connection) => connection,
                 None => self.retrying(|cluster| cluster.connect(ANY, &cluster.route.servers))?,
             },

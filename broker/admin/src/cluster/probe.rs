@@ -167,7 +167,7 @@ fn no_response() -> anyhow::Error {
     anyhow!("no response within {} s", PROBE_TIMEOUT.as_secs())
 }
 
-fn is_rejection(error: &anyhow::Error) -> bool {
+pub(super) fn is_rejection(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
         Some(ConnectionError::Authentication { .. })
