@@ -123,9 +123,12 @@ def test_a_partition_that_its_leader_cannot_serve_is_critical(cluster: Cluster) 
     for topic in ("lost", "events"):
         cluster.admin.create_topic(topic)
         cluster.fill(topic, KIB)
+    node.wait_for_log("controller registered")
     node.stop()
     shutil.rmtree(node.data / "lost-0")
     node.start()
+    # That write follows the startup, and under the limit it would fail the metadata log.
+    wait_until(lambda: len(node.log_lines("controller registered")) == 2, "the controller has registered again")
     [message] = wait_for_problems(node, ("offline_partitions", "critical"))
     assert "lost-0: their files are missing" in message
     cluster.admin.delete_topic("lost")
