@@ -269,3 +269,14 @@ def test_a_transaction_that_the_user_may_not_describe_does_not_count_as_hanging(
             alice.fails(f"transaction {command}", 'User:alice is not authorized for Describe on transactional id "*"')
         producer.commit_transaction(TIMEOUT)
     assert admin.run("consume orders -n 1 --idle 30 --command-property isolation.level=read_committed") == "open\n"
+
+
+def test_a_wrong_password_is_sent_to_only_one_bootstrap_server(cluster, shell, addresses):
+    servers = ",".join([addresses["SASL_PLAINTEXT"]] * 3)
+    login = SCRAM_MODULE.replace(";", ' username="alice" password="wrong";')
+    options = properties(
+        "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={login}"
+    )
+    shell.fails(f"topic list -b {servers} {options}")
+    failures = "kafka_server_socket_server_metrics_failed_authentication_total"
+    assert wait_until(lambda: cluster.node(1).metric(failures, listener="SASL_PLAINTEXT"), "it is counted") == 1
