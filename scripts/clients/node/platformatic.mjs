@@ -85,7 +85,7 @@ async function join(group, topic, take) {
 const committed = (groupId, topic) => using(new Admin(base), async admin => {
   const [group] = await admin.listConsumerGroupOffsets({ groups: [groupId] })
   const found = group.topics.find(described => described.name === topic)
-  return found.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex).map(partition => Number(partition.committedOffset))
+  return found.partitions.slice().sort((a, b) => a.partitionIndex - b.partitionIndex).map(partition => Number(partition.committedOffset))
 })
 
 // Its transactions commit the offsets of messages that a member has read.
