@@ -44,7 +44,8 @@ def render(results: dict[str, Runs]) -> str:
 
 The producers run in a closed loop, and a run measures 4 s. Only `transactions` has consumers: four producers commit
 every 100 records, and Millrace syncs each step of a commit. It also writes small appends twice, to its
-journal and to their segments. It keeps recent records in its own memory; Kafka's are in the page cache, outside RSS.
+journal and to their segments, but fewer of them the more the disk limits it. So the disk bytes depend on the disk.
+It keeps recent records in its own memory; Kafka's are in the page cache, outside RSS.
 Kafka's disk bytes are the pages that it has dirtied, most of which reach the disk after the run.
 
 {table(["load", "figure", MILLRACE, KAFKA, "Millrace's lead"], rows)}

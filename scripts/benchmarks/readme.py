@@ -46,13 +46,13 @@ ROWS = {
     "capacity in records per second, p99 of 20 ms": side_by_side(
         "headline", {"figure": "capacity in records per second, p99 of 20 ms"}
     ),
-    "disk bytes for each byte of [16 KiB batches at full speed](bench/RESULTS.md#one-broker)": side_by_side(
+    "disk bytes for each byte of [16 KiB batches on a fast disk](bench/RESULTS.md#one-broker)": side_by_side(
         "one-broker", {"load": "`default`", "figure": "disk bytes per byte"}
     ),
     "RSS in MiB under that load, without the page cache": side_by_side(
         "one-broker", {"load": "`default`", "figure": "RSS, MiB"}
     ),
-    "% of the bandwidth that carries those batches, with three replicas on "
+    "% of the bandwidth that carries such batches, with three replicas on "
     "[slow volumes with XFS](bench/RESULTS.md#volumes-with-a-latency)": (on_volumes("millrace"), on_volumes("kafka")),
 }
 
