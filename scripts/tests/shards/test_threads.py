@@ -20,7 +20,9 @@ PARTITIONS = 128
 LARGE_BATCH_BYTES = 100 * KIB
 # No account has this id, so only the node's threads count toward its limit.
 USER = 3_000_000 + os.getpid()
-AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups"]
+# The checkout may be in a home directory that other users cannot enter.
+ENTERS_DIRECTORIES = ["--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
+AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", *ENTERS_DIRECTORIES]
 
 each_shard_count = pytest.mark.parametrize("shards", [1, 4])
 
