@@ -10,7 +10,7 @@ TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
 SET, DELETE = 0, 1
 GROUP, TRANSACTION = 0, 1
 PREFERRED, UNCLEAN = 0, 1
-ELECTION_NOT_NEEDED = 84
+PREFERRED_LEADER_NOT_AVAILABLE, ELECTION_NOT_NEEDED = 80, 84
 MAX_DEFAULT_REPLICAS = 3
 TIMEOUT_MS = int(TIMEOUT * 1000)
 
@@ -112,10 +112,16 @@ class Admin:
         wait_until(check, what, retry_on=(LookupError, ConnectionError))
 
     def elect_leader(self, topic: str, partition: int = 0, election: int = PREFERRED) -> None:
-        """Fails unless there is an election, or none is needed."""
+        """Fails unless there is an election, or none is needed. It waits for the preferred replica, because one that was
+        replicated again may join the ISR before its broker has reported that it can lead."""
         partitions = [{"topic": topic, "partitions": [partition]}]
         request = {"election_type": election, "topic_partitions": partitions, "timeout_ms": TIMEOUT_MS}
-        response = self.call("ElectLeaders", 2, request)
+
+        def attempt() -> Fields | None:
+            response = self.call("ElectLeaders", 2, request)
+            return None if PREFERRED_LEADER_NOT_AVAILABLE in error_codes(response) else response
+
+        response = wait_until(attempt, f"the preferred replica of {topic}-{partition} can lead")
         assert error_codes(response) <= {ELECTION_NOT_NEEDED}, f"ElectLeaders failed: {response}"
 
     def broker_ids(self) -> set[int]:

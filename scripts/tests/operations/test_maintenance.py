@@ -11,13 +11,12 @@ import pytest
 import error_lines
 import paths
 from harness import BROKER, CONTROLLER, GIB, MIB, TIMEOUT, Disk, KafkaNode, Limits, VerifiedLoad, wait_until
-from harness.admin import TIMEOUT_MS
+from harness.admin import PREFERRED_LEADER_NOT_AVAILABLE, TIMEOUT_MS
 
 STILL_LEADS = 3
 RESERVE = 64 * MIB
 # What a command waits for a response, unless it skips a broker that hangs.
 REQUEST_SECONDS = 30
-PREFERRED_LEADER_NOT_AVAILABLE = 80
 REBALANCING = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1}
 
 
