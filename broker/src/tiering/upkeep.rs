@@ -9,6 +9,7 @@ use config::copy_lag::CopyLag;
 use config::tiering::RemoteStorageMode;
 use config::topic::TopicConfig;
 use host::process_metrics::ProcessMetric;
+use metadata::image::TopicImage;
 use metadata::uuid::random_id;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
@@ -56,7 +57,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
         tiering.copied_until.borrow_mut().remove(&id);
     }
     if !partition.is_led_here() {
-        return apply_local_retention(shard, log, &config, now_ms).await;
+        return apply_local_retention(shard, log, topic, now_ms).await;
     }
     if config.tier == RemoteStorageMode::Deletes {
         // Remote storage is being disabled with deletion: keep only the local log.
@@ -69,9 +70,8 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     apply_retention(shard, &partition, &config, now_ms).await?;
     // A failure of one of these three operations does not prevent the others.
     let remote_deletion = delete_objects(shard, id).await;
-    // Each of them may wait long for the store, so the next uses the config that applies then.
-    let config = shard.topic_config(&shard.image(), topic);
-    let local_deletion = apply_local_retention(shard, log, &config, now_ms).await;
+    let local_deletion = apply_local_retention(shard, log, topic, now_ms).await;
+    // The config may have changed while those two waited for the store.
     let config = shard.topic_config(&shard.image(), topic);
     let copy = if config.tier == RemoteStorageMode::Copies && partition.is_led_here() {
         copy_next(shard, log, config.remote_copy_lag, now_ms).await
@@ -141,13 +141,17 @@ async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
 async fn apply_local_retention(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
-    config: &TopicConfig,
+    topic: &TopicImage,
     now_ms: i64,
 ) -> Result<bool> {
-    if !config.tier.is_on() {
+    let current_retention = || {
+        let config = shard.topic_config(&shard.image(), topic);
+        config.tier.is_on().then(|| local_retention(&config))
+    };
+    let Some(retention) = current_retention() else {
         return Ok(false);
-    }
-    let Some(due) = log.due_before(local_retention(config), now_ms).await? else {
+    };
+    let Some(due) = log.due_before(retention, now_ms).await? else {
         return Ok(false);
     };
     let tiering = &shard.tiering;
@@ -176,7 +180,10 @@ async fn apply_local_retention(
             });
         }
     }
-    // the log may have been truncated meanwhile
+    // The config may have changed meanwhile, and the log may have been truncated.
+    if current_retention() != Some(retention) {
+        return Ok(false);
+    }
     let before = log.segment_base(verified.deletable_before().min(tiering.uncopied(log)));
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }

@@ -2,23 +2,19 @@
 
 import contextlib
 import itertools
-import threading
-import time
 
 import pytest
 
 import error_lines
-from harness import KIB, MIB, TIMEOUT, batches, error_codes, fetch_request, messages, wait_until
+from harness import KIB, MIB, batches, error_codes, fetch_request, messages, wait_until
 from harness.connection import FETCH_VERSION
-from harness.mock_bucket import Bucket
 from harness.share_queue import Queue
 from harness.tiering import EARLIEST_LOCAL
-from harness.topic_settings import EAGER, SINGLE_BATCHES, Topic, alter_brokers, sized
+from harness.topic_settings import SINGLE_BATCHES, Topic, alter_brokers, sized
+from tests.tiers.slow_store import LONG_WAIT_MS, WAIT, start
 
 pytestmark = pytest.mark.parametrize("shards", [1, 4])
 
-WAIT = "remote.fetch.max.wait.ms"
-LONG_WAIT_MS = int(TIMEOUT * 1000)
 READS = "kafka_server_brokertopicmetrics_remotefetchrequests_total"
 REMOTE = SINGLE_BATCHES | {"remote.storage.enable": True, "local.retention.bytes": 0}
 # The memory then keeps only the chunk that was loaded last.
@@ -30,59 +26,6 @@ FEW_READS = {"remote.log.reader.max.pending.tasks": 8}
 READ_COMMITTED = 1
 REQUEST_TIMED_OUT = 7
 SEARCHES_MAX = 16
-
-
-class SlowObjects(dict):
-    """The objects of a bucket, whose reads take `delay` seconds, or hang."""
-
-    def __init__(self):
-        super().__init__()
-        self.delay = 0
-        self._is_responding = threading.Event()
-        self._is_responding.set()
-
-    def get(self, key):
-        self._is_responding.wait()
-        time.sleep(self.delay)
-        return super().get(key)
-
-    @contextlib.contextmanager
-    def hanging(self):
-        self._is_responding.clear()
-        try:
-            yield
-        finally:
-            self._is_responding.set()
-
-
-@pytest.fixture
-def bucket(cluster):
-    if cluster.node_type.is_kafka:
-        pytest.skip("the caches and limits are Millrace's")
-    with Bucket(cluster.reserve_port()) as bucket:
-        bucket.objects = SlowObjects()
-        yield bucket
-        for node in cluster.nodes:
-            node.kill()  # or it would report that the store is gone
-
-
-def start(cluster, bucket, shards, settings):
-    storage = {
-        "backend.class": "S3Storage",
-        "s3.bucket.name": "bucket",
-        "s3.region": "us-east-1",
-        "s3.endpoint.url": bucket.url,
-        "aws.access.key.id": "dummy",
-        "aws.secret.access.key": "dummy",
-    }
-    tiering = {f"rsm.config.storage.{name}": value for name, value in storage.items()} | {
-        "remote.log.storage.system.enable": True,
-        "remote.log.metadata.topic.num.partitions": 1,
-        "remote.log.metadata.topic.replication.factor": 1,
-        WAIT: LONG_WAIT_MS,
-    }
-    [node] = cluster.start(shards=shards, settings=EAGER | tiering | settings)
-    return node
 
 
 def remote_topic(cluster, counts, batch_bytes=KIB, name="t"):
