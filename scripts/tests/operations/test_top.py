@@ -206,7 +206,8 @@ def test_a_cpu_quota(cluster: Cluster) -> None:
 def test_a_slow_follower(cluster: Cluster) -> None:
     leader, _, slow = cluster.add(), cluster.add(), cluster.add(limits=Limits(disk=Disk()))
     cluster.start()
-    cluster.admin.create_topic("t", assignment=[[1, 2, 3]])
+    # A sick follower leaves the ISR, unless that would stop writes.
+    cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs={"min.insync.replicas": 3})
     slow.throttle_disk(bytes_per_second=1_000_000)
     with producing(leader, "backup", {0: record_batch([os.urandom(256 * KIB)])}, 8):
         limit = named(cluster, "slow_follower")
