@@ -112,8 +112,8 @@ class Admin:
         wait_until(check, what, retry_on=(LookupError, ConnectionError))
 
     def elect_leader(self, topic: str, partition: int = 0, election: int = PREFERRED) -> None:
-        """Fails unless there is an election, or none is needed. It waits for the preferred replica, because one that was
-        replicated again may join the ISR before its broker has reported that it can lead."""
+        """Fails unless there is an election, or none is needed. It waits for the preferred replica, because one that
+        was replicated again may join the ISR before its broker has reported that it can lead."""
         partitions = [{"topic": topic, "partitions": [partition]}]
         request = {"election_type": election, "topic_partitions": partitions, "timeout_ms": TIMEOUT_MS}
 

@@ -14,8 +14,16 @@ const LISTINGS_MAX: usize = 20;
 
 /// Tries every broker, and has later requests leave out those that are unreachable. Returns an error for each of them.
 pub fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
+    skip_unreachable_among(cluster, |_| true)
+}
+
+/// Like [`skip_unreachable_brokers`], but tries only the brokers that are needed.
+pub fn skip_unreachable_among(
+    cluster: &mut Cluster,
+    is_needed: impl Fn(&i32) -> bool,
+) -> Result<Vec<Error>> {
     let mut addresses = BTreeMap::new();
-    for id in cluster.brokers()?.into_keys() {
+    for id in cluster.brokers()?.into_keys().filter(is_needed) {
         addresses.insert(id, cluster.address_of(id)?);
     }
     cluster.skipped_brokers.clear();

@@ -38,6 +38,13 @@ impl Size {
 /// By topic and partition index.
 pub type Sizes = BTreeMap<String, BTreeMap<i32, Size>>;
 
+/// The brokers that have a replica of the topics.
+pub fn brokers_of(topics: &BTreeMap<String, Rc<MetadataResponseTopic>>) -> BTreeSet<i32> {
+    let partitions = topics.values().flat_map(|topic| &topic.partitions);
+    let replicas = partitions.flat_map(|partition| &partition.replica_nodes);
+    replicas.copied().collect()
+}
+
 /// Asks every broker that has a replica of the topics. Adds to `failures` why replicas are not counted.
 pub fn of_partitions(
     cluster: &mut Cluster,
@@ -45,12 +52,11 @@ pub fn of_partitions(
     failures: &mut Vec<anyhow::Error>,
 ) -> Result<Sizes> {
     let mut sizes = Sizes::new();
-    let mut brokers = BTreeSet::new();
+    let brokers = brokers_of(&topics);
     for (name, topic) in topics {
         let partitions = sizes.entry(name).or_default();
         for partition in &topic.partitions {
             partitions.insert(partition.partition_index, Size::default());
-            brokers.extend(partition.replica_nodes.iter().copied());
         }
     }
     for broker in brokers {

@@ -62,6 +62,7 @@ fn describe_brokers(cluster: &mut Cluster) -> anyhow::Result<DescribeClusterResp
     let is_controller = described.error_code == ErrorCode::MismatchedEndpointType.code();
     ensure!(!is_controller, WrongListener::controller());
     ResponseError::check(described.error_code)?;
+    cluster.learn_cluster_id(&described.cluster_id);
     Ok(described)
 }
 

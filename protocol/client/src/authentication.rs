@@ -74,17 +74,19 @@ pub(crate) async fn authenticate(
     let offered = connection
         .exchange(&SaslHandshakeRequest { mechanism }, i16::MAX)
         .await?;
-    if offered.error_code == ErrorCode::IllegalSaslState.code() {
-        let reason =
-            "this port does not use SASL, but security.protocol is SASL_PLAINTEXT or SASL_SSL";
-        return Err(authentication_error(connection.address(), reason));
-    }
     if offered.error_code != 0 {
-        let reason = format!(
-            "{credentials:?} is not among the enabled mechanisms {:?}",
-            offered.mechanisms
-        );
-        return Err(authentication_error(connection.address(), &reason));
+        let reason = if offered.error_code == ErrorCode::IllegalSaslState.code() {
+            "this port does not use SASL, but security.protocol is SASL_PLAINTEXT or SASL_SSL"
+                .to_owned()
+        } else {
+            let enabled = offered.mechanisms;
+            format!("{credentials:?} is not among the enabled mechanisms {enabled:?}")
+        };
+        return Err(ConnectionError::Authentication {
+            address: connection.address(),
+            reason,
+            is_mechanism_enabled: false,
+        });
     }
     let (last, expected) = match &*credentials {
         Credentials::Plain { user, password } => {
@@ -171,5 +173,6 @@ fn authentication_error(address: SocketAddr, reason: &str) -> ConnectionError {
     ConnectionError::Authentication {
         address,
         reason: reason.replace(char::is_control, " "),
+        is_mechanism_enabled: true,
     }
 }

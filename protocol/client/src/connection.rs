@@ -83,7 +83,12 @@ pub enum ConnectionError {
     #[error("the broker has no version of {0} that this client knows")]
     NoVersion(ApiKey),
     #[error("SASL authentication with {address} failed: {reason}")]
-    Authentication { address: SocketAddr, reason: String },
+    Authentication {
+        address: SocketAddr,
+        reason: String,
+        /// If not, the broker has received no credentials.
+        is_mechanism_enabled: bool,
+    },
 }
 
 impl ConnectionError {
@@ -193,6 +198,22 @@ impl Connection {
     /// The errors of [`Self::open_secured`], or the peer is another node.
     pub async fn open_to_node(
         ring: Ring,
+        target: (&str, SocketAddr),
+        expected: Option<&NodeIdentity>,
+        client_id: &str,
+        security: &Security,
+    ) -> Result<Self, ConnectionError> {
+        let connection =
+            Self::open_unauthenticated(ring, target, expected, client_id, security).await?;
+        Box::pin(connection.authenticated(expected, security)).await
+    }
+
+    /// The first half of [`Self::open_to_node`], which ends with the response to `ApiVersions`.
+    ///
+    /// # Errors
+    /// The errors of [`Self::open`], the TLS handshake fails, or the peer is another node.
+    pub async fn open_unauthenticated(
+        ring: Ring,
         (host, address): (&str, SocketAddr),
         expected: Option<&NodeIdentity>,
         client_id: &str,
@@ -242,15 +263,26 @@ impl Connection {
         };
         let version = connection.versions().newest::<ApiVersionsRequest>();
         connection.is_verified = expected.is_some() && version >= Some(IDENTITY_FROM_VERSION);
+        Ok(connection)
+    }
+
+    /// The second half of [`Self::open_to_node`]: authenticates with SASL, if `security` has credentials.
+    ///
+    /// # Errors
+    /// The authentication fails, or the peer is another node.
+    pub async fn authenticated(
+        mut self,
+        expected: Option<&NodeIdentity>,
+        security: &Security,
+    ) -> Result<Self, ConnectionError> {
         if let Some(credentials) = security.credentials.clone() {
-            connection.reauthentication =
-                Box::pin(authenticate(&mut connection, credentials)).await?;
-            if connection.is_verified {
+            self.reauthentication = authenticate(&mut self, credentials).await?;
+            if self.is_verified {
                 // Apache Kafka compares the ids only after authentication.
-                Box::pin(versions::negotiate(&mut connection, expected)).await?;
+                versions::negotiate(&mut self, expected).await?;
             }
         }
-        Ok(connection)
+        Ok(self)
     }
 
     /// Sends a request and waits for its response. Re-authenticates first if the session is about

@@ -271,12 +271,23 @@ def test_a_transaction_that_the_user_may_not_describe_does_not_count_as_hanging(
     assert admin.run("consume orders -n 1 --idle 30 --command-property isolation.level=read_committed") == "open\n"
 
 
-def test_a_wrong_password_is_sent_to_only_one_bootstrap_server(cluster, shell, addresses):
-    servers = ",".join([addresses["SASL_PLAINTEXT"]] * 3)
-    login = SCRAM_MODULE.replace(";", ' username="alice" password="wrong";')
-    options = properties(
-        "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={login}"
-    )
-    shell.fails(f"topic list -b {servers} {options}")
-    failures = "kafka_server_socket_server_metrics_failed_authentication_total"
-    assert wait_until(lambda: cluster.node(1).metric(failures, listener="SASL_PLAINTEXT"), "it is counted") == 1
+def scram_options(password):
+    login = SCRAM_MODULE.replace(";", f' username="alice" password="{password}";')
+    return properties("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={login}")
+
+
+@pytest.mark.parametrize("delay_ms", [0, 6000])  # a hung bootstrap server is skipped after 5 s
+def test_a_wrong_password_is_sent_to_only_one_bootstrap_server(cluster, shell, delay_ms):
+    node = cluster.add(node_type=Node)
+    node.add_listener("SASL_PLAINTEXT", "SASL_PLAINTEXT")
+    sasl = {name: value for name, value in SETTINGS.items() if "sasl.enabled" in name or "sasl_plaintext" in name}
+    cluster.start(settings=sasl | {"connection.failed.authentication.delay.ms": delay_ms})
+    servers = ",".join([f"{node.host}:{node.listeners['SASL_PLAINTEXT'].port}"] * 3)
+    shell.fails(f"topic list -b {servers} {scram_options('wrong')}", "SASL authentication")
+    assert node.metric("kafka_server_socket_server_metrics_failed_authentication_total", listener="SASL_PLAINTEXT") == 1
+
+
+def test_a_bootstrap_server_without_sasl_is_skipped(shell, admin, addresses):
+    admin.run("user set alice", "right")
+    options = f"-b {addresses['PLAINTEXT']},{addresses['SASL_PLAINTEXT']} {scram_options('right')}"
+    wait_until(lambda: shell.attempt(f"topic list {options}").returncode == 0, "alice can authenticate")

@@ -187,6 +187,11 @@ def test_sizes_do_not_wait_for_a_hung_broker(cluster):
         assert shell.fails("topic size orders --json", "broker 3", "no response within 5 s")
 
 
+def test_every_bootstrap_server_that_fails_is_named(cluster):
+    servers = [f"127.0.0.1:{cluster.reserve_port()}" for _ in range(2)]
+    CommandLine(cluster.directory, f"-b {','.join(servers)}").fails("topic list", *servers)
+
+
 def test_the_lag_of_a_share_group_leaves_out_deleted_records(cluster):
     shell = start(cluster)
     fill(shell, "orders", [100])

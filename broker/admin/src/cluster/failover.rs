@@ -1,14 +1,11 @@
 //! Sends requests to whichever bootstrap broker is reachable, for commands that must outlast the loss of a broker. Shell.
 
-use std::slice;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
-use client::Connection;
+use anyhow::Result;
 use protocol::codec::Request;
 use runtime::clock;
 
-use crate::cluster::probe::{PROBE_TIMEOUT, is_rejection};
 use crate::cluster::{ANY, Cluster, DeadlineExceeded};
 
 impl Cluster {
@@ -21,10 +18,7 @@ impl Cluster {
                 Err(_) => self.connections.clear(),
             }
         }
-        let connection = match self.connect_to_responsive_server()? {
-            Some(connection) => connection,
-            None => self.connect_to_first_reachable()?,
-        };
+        let connection = self.connect_to_bootstrap_server()?;
         self.connections.insert(ANY, connection);
         self.call_node(ANY, request)
     }
@@ -61,43 +55,5 @@ impl Cluster {
         let result = calls(self);
         self.deadline = outer_deadline;
         result
-    }
-
-    /// Connects to the first bootstrap broker that responds in time, if there is a choice. A broker that is starting or
-    /// hangs accepts a connection, and then does not respond.
-    ///
-    /// # Errors
-    /// A broker rejects the credentials. The others are not tried, because failed authentications may lock an account.
-    pub(super) fn connect_to_responsive_server(&mut self) -> Result<Option<Connection>> {
-        if self.route.servers.len() < 2 {
-            return Ok(None);
-        }
-        for (index, server) in self.route.servers.clone().iter().enumerate() {
-            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(server));
-            let connection = match self.within(PROBE_TIMEOUT, connect) {
-                Ok(connection) => connection,
-                Err(error) if is_rejection(&error) => return Err(error),
-                Err(_) => continue,
-            };
-            // Later connections begin with this server too, unless the first has addresses of its own.
-            if self.route.local_addresses.is_empty() {
-                self.route.servers.rotate_left(index);
-            }
-            return Ok(Some(connection));
-        }
-        Ok(None)
-    }
-
-    /// Tries each bootstrap broker once, even after an error that is not retriable.
-    fn connect_to_first_reachable(&self) -> Result<Connection> {
-        let mut reasons = Vec::new();
-        for server in &self.route.servers {
-            match self.connect(ANY, slice::from_ref(server)) {
-                Ok(connection) => return Ok(connection),
-                Err(error) if error.is::<DeadlineExceeded>() => return Err(error),
-                Err(error) => reasons.push(error.to_string()),
-            }
-        }
-        bail!("no broker is reachable: {}", reasons.join("; "))
     }
 }

@@ -4,6 +4,7 @@
 pub mod acls;
 pub mod assignment;
 pub mod configs;
+mod connecting;
 mod controller_endpoints;
 mod controllers;
 pub mod denial;
@@ -28,14 +29,13 @@ pub mod voters;
 
 use std::collections::BTreeMap;
 use std::mem;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::rc::Rc;
-use std::slice;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, ensure};
 use client::{Connection, ConnectionError, Security};
 use config::client_properties::Properties;
 use host::escape::escaped;
@@ -46,6 +46,7 @@ use protocol::messages::{MetadataResponseBroker, MetadataResponseTopic};
 use runtime::ring::{Fallback, Ring, RingOptions};
 use runtime::{clock, tasks};
 
+use crate::cluster::connecting::deciding_failure;
 use crate::cluster::error::BrokerError;
 use crate::cluster::identity::OtherCluster;
 use crate::cluster::limits::MemoryLimit;
@@ -219,14 +220,13 @@ impl Cluster {
     fn connection(&mut self, node: i32) -> Result<&mut Connection> {
         let connection = match self.connections.remove(&node) {
             Some(connection) => connection,
-            None if node == ANY => match self.connect_to_responsive_server()? {
-                Some(connection) => connection,
-                None => self.retrying(|cluster| cluster.connect(ANY, &cluster.route.servers))?,
-            },
+            None if node == ANY => self.retrying(|cluster| {
+                (cluster.connect_to_bootstrap_server()).map_err(deciding_failure)
+            })?,
             None => {
                 let address = self.address_of(node)?;
                 let (host, port) = &address;
-                let connection = self.connect(node, slice::from_ref(&address));
+                let connection = self.connect(node, &address, None);
                 let connection = if self.route.servers.contains(&address) {
                     connection?
                 } else {
@@ -250,44 +250,6 @@ impl Cluster {
             .get(&node)
             .with_context(|| format!("broker {node} is not available"))?;
         Ok((broker.host.clone(), broker.port.try_into()?))
-    }
-
-    fn connect(&self, node: i32, servers: &[(String, u16)]) -> Result<Connection> {
-        let route = &self.route;
-        let mut failure = anyhow!("no bootstrap server is configured");
-        for server in servers {
-            let addresses =
-                if !route.local_addresses.is_empty() && route.servers.first() == Some(server) {
-                    Ok(route.local_addresses.clone().into_iter())
-                } else {
-                    server.to_socket_addrs()
-                };
-            let addresses =
-                addresses.inspect_err(|error| failure = anyhow!("{}: {error}", server.0));
-            let expected = self.expected_at(node, server);
-            for address in addresses.unwrap_or_default() {
-                let opening = Connection::open_to_node(
-                    self.ring.clone(),
-                    (&server.0, address),
-                    expected.as_ref(),
-                    &route.client_id,
-                    &route.security,
-                );
-                match run_until(&self.ring, self.deadline, opening)? {
-                    Err(error) if error.is_retriable() => {
-                        self.check_port_speaks_tls(address, &error)?;
-                        failure = error.into();
-                    }
-                    Ok(mut connection) if node == ANY => match self.verify_cluster(&mut connection)
-                    {
-                        Err(error) if is_retriable(&error) => failure = error,
-                        verified => return verified.map(|()| connection),
-                    },
-                    opened => return Ok(opened?),
-                }
-            }
-        }
-        Err(failure)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -41,7 +41,7 @@ impl Cluster {
             let target = Target {
                 expected: self.expected_at(node_id, &server),
                 host: server.0.clone(),
-                addresses: self.resolve_for_probe(&server),
+                addresses: self.resolve(&server),
             };
             targets.push((node_id, target));
             let broker = MetadataResponseBroker {
@@ -133,14 +133,6 @@ impl Cluster {
         self.route.local_addresses.is_empty() && self.connections.get(&ANY).is_some_and(is_remote)
     }
 
-    fn resolve_for_probe(&self, server: &(String, u16)) -> io::Result<Vec<SocketAddr>> {
-        let route = &self.route;
-        if !route.local_addresses.is_empty() && route.servers.first() == Some(server) {
-            return Ok(route.local_addresses.clone());
-        }
-        Ok(server.to_socket_addrs()?.collect())
-    }
-
     /// Sends the request to a broker or to [`ANY`]. Returns `None` if there is no response within `timeout`.
     pub fn call_within<R: Request>(
         &mut self,
@@ -167,7 +159,7 @@ fn no_response() -> anyhow::Error {
     anyhow!("no response within {} s", PROBE_TIMEOUT.as_secs())
 }
 
-pub(super) fn is_rejection(error: &anyhow::Error) -> bool {
+fn is_rejection(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
         Some(ConnectionError::Authentication { .. })

@@ -7,7 +7,8 @@ use admin::cluster::denial::Access;
 use admin::cluster::error::BrokerError;
 use admin::cluster::offsets::Position;
 use admin::partial::{
-    despite_deleted_topics, despite_unreachable_brokers, skip_unreachable_brokers,
+    despite_deleted_topics, despite_unreachable_brokers, skip_unreachable_among,
+    skip_unreachable_brokers,
 };
 use admin::sizes::{self, Size, Sizes};
 use admin::text::size;
@@ -163,8 +164,6 @@ impl Action for TopicAction {
                 output.table(&table)
             }
             Self::Size { topics, partitions } => {
-                // The sizes name those of the unreachable brokers that have replicas of the topics.
-                skip_unreachable_brokers(cluster)?;
                 let sizes = partition_sizes(cluster, &topics, output)?;
                 output.table(&size_table(&sizes, partitions, output.is_json))
             }
@@ -284,6 +283,9 @@ fn partition_sizes(cluster: &mut Cluster, names: &[String], output: &mut Output)
                 .push(cluster.explain_denial(error, &[Access::topic("Describe", name)])),
         }
     }
+    let brokers = sizes::brokers_of(&topics);
+    // The sizes name the unreachable ones.
+    skip_unreachable_among(cluster, |id| brokers.contains(id))?;
     sizes::of_partitions(cluster, topics, &mut output.failures)
 }
 
