@@ -203,8 +203,8 @@ impl Connection {
         client_id: &str,
         security: &Security,
     ) -> Result<Self, ConnectionError> {
-        let connection =
-            Self::open_unauthenticated(ring, target, expected, client_id, security).await?;
+        let opening = Self::open_unauthenticated(ring, target, expected, client_id, security);
+        let connection = Box::pin(opening).await?;
         Box::pin(connection.authenticated(expected, security)).await
     }
 
