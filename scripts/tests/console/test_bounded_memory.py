@@ -17,7 +17,7 @@ import pytest
 import paths
 from harness import KIB, MIB, Fields, Limits, error_codes, hostile_data, wait_until
 from harness.connection import HOST
-from harness.hostile_data import CONFIGURED, WIDE
+from harness.hostile_data import CONFIGURED, WIDE, WIDE_PARTITIONS
 from harness.steady_producer import SteadyProducer
 
 MEMORY_CAP = 512 * MIB
@@ -124,7 +124,8 @@ def lists():
     return [*map(Request, sorted(served_paths())), *map(api, calls)]
 
 
-def of_topic_and_group(topic, group):
+def of_topic_and_group(topic, partitions, group):
+    unchanged_starts = [[partition, 0] for partition in range(partitions)]
     reset = {"group": group, "topic": topic, "to": "end"}
     return [
         api({"partitions": topic}),
@@ -133,6 +134,9 @@ def of_topic_and_group(topic, group):
         newest(topic, refusal=TIME_LIMITS),
         api({"consumers": topic}),
         api({"sizes": topic}),
+        api({"topic-summary": topic}),
+        api({"plan-record-deletion": {"topic": topic, "before": "end"}}),
+        api({"change": {"delete-records": {"topic": topic, "new_starts": unchanged_starts}}}),
         api({"group": group}),
         api({"plan-reset": reset}),
         api({"change": {"reset": reset}}),
@@ -152,7 +156,7 @@ def of_hostile_data(topics, groups):
     no_consumers = re.compile(f"{LIMITS.pattern}|there is no consumer group")
     return [
         *lists(),
-        *of_topic_and_group(WIDE, "many-offsets-1"),
+        *of_topic_and_group(WIDE, WIDE_PARTITIONS, "many-offsets-1"),
         api({"configs": ["topic", CONFIGURED]}),
         *(api({"group": group}, no_consumers if group in ("share", "streams") else LIMITS) for group in groups),
         *map(search, topics),
@@ -254,7 +258,7 @@ def exercise(client):
     with client.phase("idle"):
         time.sleep(2)
     with client.phase("ordinary data"):
-        client.singly(lists() + of_topic_and_group(ORDINARY, ORDINARY) + creation_and_deletion("brief", 1))
+        client.singly(lists() + of_topic_and_group(ORDINARY, 1, ORDINARY) + creation_and_deletion("brief", 1))
         client.call(download(ORDINARY, "value", TIME_LIMITS))
     succeeded = {result.request.route() for result in client.results if result.status == OK}
     assert routes <= succeeded, "the test must call every route with success"
