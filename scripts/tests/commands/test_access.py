@@ -284,7 +284,8 @@ def test_a_wrong_password_is_sent_to_only_one_bootstrap_server(cluster, shell, d
     cluster.start(settings=sasl | {"connection.failed.authentication.delay.ms": delay_ms})
     servers = ",".join([f"{node.host}:{node.listeners['SASL_PLAINTEXT'].port}"] * 3)
     shell.fails(f"topic list -b {servers} {scram_options('wrong')}", "SASL authentication")
-    assert node.metric("kafka_server_socket_server_metrics_failed_authentication_total", listener="SASL_PLAINTEXT") == 1
+    failures = "kafka_server_socket_server_metrics_failed_authentication_total"
+    assert wait_until(lambda: node.metric(failures, listener="SASL_PLAINTEXT"), "it is counted") == 1
 
 
 def test_a_bootstrap_server_without_sasl_is_skipped(shell, admin, addresses):

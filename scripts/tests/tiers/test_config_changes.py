@@ -3,7 +3,7 @@
 import pytest
 
 from harness import KIB, wait_until
-from harness.admin import TIMEOUT_MS
+from harness.messages import delete_records_request
 from harness.tiering import EARLIEST_LOCAL, LATEST_TIERED
 from harness.topic_settings import SINGLE_BATCHES, Topic, alter_topic, sized
 from tests.tiers.slow_store import start
@@ -23,8 +23,7 @@ def topic(cluster, bucket):
 
 
 def delete_records(cluster, before):
-    topics = [{"name": "t", "partitions": [{"offset": before}]}]
-    cluster.admin.checked_call("DeleteRecords", 2, {"timeout_ms": TIMEOUT_MS, "topics": topics})
+    cluster.admin.checked_call("DeleteRecords", 2, delete_records_request("t", before))
 
 
 def test_no_local_segment_is_deleted_after_the_remote_tier_is_disabled(cluster, bucket, topic):
