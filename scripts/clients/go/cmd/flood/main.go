@@ -96,7 +96,10 @@ func main() {
 	connections := make([]*net.TCPConn, *producers)
 	for index := range connections {
 		connections[index] = connect()
-		warmUp(connections[index], request, *warmUpRequests)
+	}
+	// The broker locks the receive buffer of a new connection until it has had no backlog for a while, so all connect first.
+	for _, connection := range connections {
+		warmUp(connection, request, *warmUpRequests)
 	}
 	for _, connection := range connections {
 		count := 0
