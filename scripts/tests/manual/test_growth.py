@@ -98,7 +98,8 @@ def grow(operator, load):
         operator.configure(node, listener + quorum)
         operator.run(node, join)
     load.wait_for_every_partition()
-    operator.run(first, replicate)
+    # This machine's disk may be nearly full.
+    operator.run(first, replicate.replace("--execute", "--disk-limit 100 --execute"))
     [notice] = wait_for_overridden_settings(operator.cluster, 1)
     assert notice.startswith("the setting min.insync.replicas in the configuration of brokers 1, 2, 3 "), notice
     operator.run(first, finish)
