@@ -38,7 +38,9 @@ def producing(node: Node, client_id: str, batches: dict[int, bytes], in_flight: 
 
 @contextlib.contextmanager
 def flooding(node: Node, client_id: str, batches: dict[int, bytes]) -> Iterator[None]:
-    """Like `producing` with acks=0, so that neither the client nor the disk's latency is the limit."""
+    """Like `producing` with acks=0, so that the client is not the limit.
+
+    A connection has a limited number of unfinished requests, so on a durable topic its rate depends on the disk."""
     request = request_frame("Produce", PRODUCE_VERSION, produce_request("t", batches, acks=0), client_id)
     burst = request * (MIB // len(request))
     with node.connect() as connection, Background(lambda: connection.socket.sendall(burst)):

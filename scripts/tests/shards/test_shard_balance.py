@@ -1,5 +1,6 @@
 """A running broker moves replicas between its shards when they stay uneven, and only then."""
 
+import contextlib
 import subprocess
 import time
 from collections.abc import Iterable
@@ -15,6 +16,8 @@ ENABLE, DELAY = "millrace.shard.balance.enable", "millrace.shard.balance.delay.m
 MOVED, BUSY = "millrace_shard_moved_replicas_total", "millrace_shard_busy_seconds_total"
 COMMITS = "millrace_shard_commits_total"
 LONGER_THAN_A_CHECK = 6
+# These keep a shard busy for about half of its time. One that is busy for less than 30 % keeps its load.
+HOT_CONNECTIONS = 4
 HOUR_MS = 3_600_000
 SMALL_LOGS = {"retention.bytes": 1 << 24, "segment.bytes": 1 << 24, "file.delete.delay.ms": 0}
 FREQUENT_RETENTION = {"log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 0}
@@ -134,7 +137,9 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     cluster.admin.create_topic("t", 8, configs=SMALL_LOGS)
     hot = [partition for partition, shard in shards_of(node, "t", range(8)).items() if shard == 3]
     batches = dict.fromkeys(hot, record_batch([b"x" * 30]))
-    with flooding(node, "first", batches), flooding(node, "second", batches):
+    with contextlib.ExitStack() as producers:
+        for number in range(HOT_CONNECTIONS):
+            producers.enter_context(flooding(node, f"producer-{number}", batches))
         wait_until(lambda: node.metric(MOVED) == 1, "a hot partition has moved")
         wait_until(lambda: node.metric(MOVED) == 2, "an idle partition has taken its place")
     print(*node.log_lines("moved replica"), sep="\n")
