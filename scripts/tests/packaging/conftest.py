@@ -23,7 +23,7 @@ def packages(directory):
     """A directory with the .deb, the tarball and SHA256SUMS."""
     if given := os.environ.get("TEST_PACKAGES"):
         return Path(given).resolve()
-    run(paths.ROOT / "deploy/package", paths.MILLRACE.parent, directory / "packages")
+    run(paths.ROOT / "deploy/package", paths.MILLRACE.parent, directory / "packages", environment={"GZIP_LEVEL": "1"})
     return directory / "packages"
 
 
