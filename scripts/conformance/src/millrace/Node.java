@@ -9,6 +9,7 @@ import java.util.stream.DoubleStream;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.requests.AbstractResponse;
+import org.apache.kafka.common.utils.Utils;
 
 /**
  * A Millrace process with the settings that a test gave to a Kafka node, on the directories that
@@ -17,6 +18,9 @@ import org.apache.kafka.common.requests.AbstractResponse;
 public final class Node {
   public static final List<Node> ALL = new CopyOnWriteArrayList<>();
   private static final long TIMEOUT_MS = 40_000;
+  private static final long POLL_MS = 30;
+  private static final long REGISTRATION_TIMEOUT_MS = 2_000;
+  private static final int INVALID_CONFIGURATION_STATUS = 2;
 
   public final KafkaConfig config;
   public final boolean isController;
@@ -102,7 +106,7 @@ public final class Node {
       }
       if (ALL.stream().anyMatch(Node::isFailedController)) break;
       try {
-        Thread.sleep(30);
+        Thread.sleep(POLL_MS);
       } catch (InterruptedException e) {
         break;
       }
@@ -116,6 +120,24 @@ public final class Node {
             + config.nodeId()
             + " does not start: "
             + text.substring(Math.max(0, text.length() - 400)));
+  }
+
+  /**
+   * Tests assume that the controllers have registered once the brokers are ready, because Kafka's
+   * brokers need longer to start. A controller without a quorum never registers.
+   */
+  public static void awaitControllerRegistrations() {
+    if (Outcome.isOver) return;
+    long end = System.currentTimeMillis() + REGISTRATION_TIMEOUT_MS;
+    while (ALL.stream().anyMatch(Node::isUnregisteredController)
+        && System.currentTimeMillis() < end) {
+      Utils.sleep(POLL_MS);
+    }
+  }
+
+  private boolean isUnregisteredController() {
+    String line = "controller registered controller=" + config.nodeId() + " ";
+    return isController && isRunning() && !logText().contains(line);
   }
 
   private boolean isFailedController() {
@@ -142,7 +164,8 @@ public final class Node {
   private synchronized void end(boolean isForced) {
     try {
       if (process != null) {
-        if (!process.isAlive())
+        // A rejected configuration fails the test's startup, which may not have awaited this node.
+        if (!process.isAlive() && process.exitValue() != INVALID_CONFIGURATION_STATUS)
           Outcome.INCIDENTS.add(
               "node " + config.nodeId() + " ended with status " + process.exitValue());
         if (isForced) process.destroyForcibly();

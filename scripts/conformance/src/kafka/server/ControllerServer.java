@@ -48,6 +48,7 @@ public class ControllerServer {
   }
 
   public void shutdown() {
+    Node.awaitControllerRegistrations();
     node.stop();
   }
 
