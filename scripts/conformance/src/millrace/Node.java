@@ -32,6 +32,7 @@ public final class Node {
   private final List<ServerSocket> relays = new ArrayList<>();
   private volatile Process process;
   private volatile boolean hasFailed;
+  private volatile boolean wasReady;
   private String probeListener;
   private Socket probe;
 
@@ -67,6 +68,7 @@ public final class Node {
 
   public synchronized void start() {
     if (process != null) return;
+    wasReady = false;
     try {
       BootstrapCheckpoint.lowerToReleasedVersion(Path.of(config.metadataLogDir()));
       var settings = new NodeSettings(this, given, voters);
@@ -100,7 +102,8 @@ public final class Node {
     for (long end = System.currentTimeMillis() + TIMEOUT_MS;
         started.isAlive() && System.currentTimeMillis() < end; ) {
       try {
-        if (isReady.call()) return;
+        wasReady = isReady.call();
+        if (wasReady) return;
       } catch (Exception notYet) {
         // It does not listen yet.
       }
@@ -123,8 +126,9 @@ public final class Node {
   }
 
   /**
-   * Tests assume that the controllers have registered once the brokers are ready, because Kafka's
-   * brokers need longer to start. A controller without a quorum never registers.
+   * Tests assume that the controllers have registered once the brokers are ready. A controller
+   * without a quorum never registers. The logs are read because a controller's listener may require
+   * TLS or authentication.
    */
   public static void awaitControllerRegistrations() {
     if (Outcome.isOver) return;
@@ -161,11 +165,15 @@ public final class Node {
     end(true);
   }
 
+  /** That fails the test's startup, which may not have awaited this node. */
+  private boolean hasRejectedConfiguration() {
+    return !wasReady && process.exitValue() == INVALID_CONFIGURATION_STATUS;
+  }
+
   private synchronized void end(boolean isForced) {
     try {
       if (process != null) {
-        // A rejected configuration fails the test's startup, which may not have awaited this node.
-        if (!process.isAlive() && process.exitValue() != INVALID_CONFIGURATION_STATUS)
+        if (!process.isAlive() && !hasRejectedConfiguration())
           Outcome.INCIDENTS.add(
               "node " + config.nodeId() + " ended with status " + process.exitValue());
         if (isForced) process.destroyForcibly();
