@@ -102,22 +102,23 @@ def test_the_load_continues_without_the_consumers_zone(cluster, brokers):
 
 def test_a_librdkafka_producer_stays_in_its_zone_only_if_it_chooses_the_partitions(cluster, brokers):
     _, lookup = blocks("Keep producers in their zone", PAGE)
-    producer = Producer(cluster.client_config() | {"client.rack": PRINTED_ZONE, "sticky.partitioning.linger.ms": 0})
+    with_rack = Producer(cluster.client_config() | {"client.rack": PRINTED_ZONE, "sticky.partitioning.linger.ms": 0})
+    with_defaults = Producer(cluster.client_config())
 
-    def produce(partitions):
+    def produce(producer, partitions):
         for number in range(RECORDS):
             producer.produce(TOPIC, bytes(RECORD_BYTES), partition=partitions[number % len(partitions)])
         assert producer.flush(TIMEOUT) == 0
 
     # A new producer draws again if a broker's thread has not taken over the partition yet, which gives the zone
     # of the first thread up to 5/9 of the records. So every partition is written to before the bytes are counted.
-    produce(list(cluster.admin.end_offsets(TOPIC)))
+    produce(with_rack, list(cluster.admin.end_offsets(TOPIC)))
     any_partition = [-1]
-    assert shares(brokers, "bytesin", lambda: produce(any_partition))[PRINTED_ZONE] < 1 / 2
+    assert shares(brokers, "bytesin", lambda: produce(with_rack, any_partition))[PRINTED_ZONE] < 1 / 2
     for zone in ZONES:
         names = {"admin": AdminClient(cluster.client_config()), "TopicCollection": TopicCollection}
         exec(textwrap.dedent(lookup).replace(PRINTED_ZONE, zone), names)
-        assert shares(brokers, "bytesin", lambda names=names: produce(names["partitions"])) == only(zone)
+        assert shares(brokers, "bytesin", lambda names=names: produce(with_defaults, names["partitions"])) == only(zone)
 
 
 @pytest.mark.needs("clients")
