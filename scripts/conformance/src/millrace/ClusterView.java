@@ -12,6 +12,7 @@ import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.message.MetadataResponseData.*;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.requests.*;
+import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.controller.ResultOrError;
 import org.apache.kafka.coordinator.group.GroupConfig;
 import org.apache.kafka.image.ClusterImage;
@@ -19,6 +20,9 @@ import org.apache.kafka.metadata.*;
 
 /** The metadata and configs that tests read from a node's memory, from ordinary requests. */
 public class ClusterView {
+  private static final long AGREEMENT_TIMEOUT_MS = 5_000;
+  private static final long POLL_MS = 10;
+
   private final Node node;
 
   public ClusterView(Node node) {
@@ -61,6 +65,25 @@ public class ClusterView {
     Map<String, Uuid> ids = new HashMap<>();
     metadata((String[]) null).data().topics().forEach(t -> ids.put(t.name(), t.topicId()));
     return ids;
+  }
+
+  /**
+   * A controller has every topic that some broker has, but it does not respond to Metadata
+   * requests. One broker alone may lag behind it.
+   */
+  private Map<String, Uuid> topicIdsOfAllBrokers() throws IOException {
+    long end = System.currentTimeMillis() + AGREEMENT_TIMEOUT_MS;
+    while (true) {
+      var ids = topicIds();
+      boolean agree = true;
+      for (Node other : Node.ALL) {
+        if (other.isBroker && other.isRunning()) {
+          agree &= new ClusterView(other).topicIds().equals(ids);
+        }
+      }
+      if (agree || System.currentTimeMillis() >= end) return ids;
+      Utils.sleep(POLL_MS);
+    }
   }
 
   /** The dynamic configs of a resource that are not sensitive, and optionally all others. */
@@ -190,8 +213,7 @@ public class ClusterView {
         .on(
             "partitionFor",
             args ->
-                org.apache.kafka.common.utils.Utils.abs(args[0].hashCode())
-                    % node.config.getInt("offsets.topic.num.partitions"))
+                Utils.abs(args[0].hashCode()) % node.config.getInt("offsets.topic.num.partitions"))
         .on(
             "groupConfig",
             args ->
@@ -207,12 +229,12 @@ public class ClusterView {
             args ->
                 node.metric("kafka_server_raft_metrics_current_leader", -1) == node.config.nodeId())
         .on("waitForReadyBrokers", args -> completedFuture(null))
-        .on("findAllTopicIds", args -> completedFuture(topicIds()))
+        .on("findAllTopicIds", args -> completedFuture(topicIdsOfAllBrokers()))
         .on(
             "findTopicIds",
             args -> {
               Map<String, ResultOrError<Uuid>> found = new HashMap<>();
-              topicIds().forEach((name, id) -> found.put(name, ResultOrError.of(id)));
+              topicIdsOfAllBrokers().forEach((name, id) -> found.put(name, ResultOrError.of(id)));
               return completedFuture(found);
             });
   }
