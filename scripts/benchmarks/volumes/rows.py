@@ -48,8 +48,9 @@ BESIDE_BULK = Row(
 )
 CHANGE = Row("`default`", NARROW, (SETTLING, SHARE), seconds=20)
 OWN_DISK = Row("`default`", None, (RATE,), replicas=1, shards=2, seconds=8)
-# On a faster volume, two cores would be the limit of Apache Kafka's three JVMs.
-COMPARED = Row("`default`", HALF_OF_NARROW, warm_up_seconds=20, seconds=20)
+# On a faster volume, two cores would be the limit of Apache Kafka's three JVMs. Its warm-up must reach the limit of
+# dirty pages.
+COMPARED = Row("`default`", volume(6, 1200), warm_up_seconds=30, seconds=20)
 
 ROWS = {
     "small-1": dataclasses.replace(BESIDE_BULK, replicas=1),

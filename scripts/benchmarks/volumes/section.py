@@ -69,7 +69,8 @@ between brokers takes {ROUND_TRIP_SECONDS * 1000:g} ms. All runs are in real tim
 * The rows `millrace` and `kafka` compare the brokers, on volumes so slow that the cores suffice for three JVMs.
   Apache Kafka's metadata log is on the machine's disk, and its JVMs use only the quick compiler.
 * Apache Kafka does not sync. The kernel delays its writes once a volume has {dirty_mib} MiB of dirty pages, so its
-  row shows the sustained rate. Linux's default allows gigabytes, which absorb longer bursts.
+  row shows the sustained rate. Linux's default allows gigabytes, which absorb longer bursts. Its bytes per byte
+  can be below 1, because more pages may be dirty at the end of a run than at its beginning.
 * The cores are those that were busy on the whole machine, including the simulation. A run does not count if they, or
   one thread, were busy for more than {figures.BUSY_SHARE_MAX:.0%} of the time.
 
