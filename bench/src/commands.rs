@@ -73,7 +73,8 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::List => list(),
         Command::Show(arguments) => {
             let workload = presets::find(&arguments.name, arguments.full);
-            print(&workload.map_err(Failure::Usage)?.to_yaml())
+            print(&workload.map_err(Failure::Usage)?.to_yaml())?;
+            Ok(ExitCode::SUCCESS)
         }
         Command::SelfTest(arguments) => self_test(&arguments),
         Command::Floor(arguments) => {
@@ -84,14 +85,14 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
     }
 }
 
-fn print(text: &str) -> Result<ExitCode, Failure> {
-    io::stdout().write_all(text.as_bytes())?;
-    Ok(ExitCode::SUCCESS)
+fn print(text: &str) -> io::Result<()> {
+    io::stdout().write_all(text.as_bytes())
 }
 
 fn list() -> Result<ExitCode, Failure> {
     let lines = presets::list().map(|(name, about)| format!("{name:<28}{about}\n"));
-    print(&lines.collect::<String>())
+    print(&lines.collect::<String>())?;
+    Ok(ExitCode::SUCCESS)
 }
 
 fn quick(target: &TargetArguments) -> Result<ExitCode, Failure> {

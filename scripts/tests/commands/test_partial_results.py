@@ -1,8 +1,10 @@
 """With a broker unreachable or a partition offline, Millrace's commands print the rest and name what is missing."""
 
+import subprocess
+
 import pytest
 
-from harness import BROKER, Node, wait_until
+from harness import BROKER, TIMEOUT, Node, wait_until
 from tests.commands.command_line import CommandLine, json_lines
 from tests.commands.kafka_scripts import Scripts
 
@@ -53,3 +55,15 @@ def test_commands_name_an_offline_partition(cluster, shell):
     assert shell.fails("consume orders -p 1 --until end", "were not read: orders-1") == b""
     shell.fails("group reset billing --to start", '"orders-1" have no leader')
     assert shell.run("consume orders -n 1") == "kept\n"
+
+
+def test_a_command_fails_if_its_report_cannot_be_written(cluster):
+    [node] = cluster.start()
+    shell = CommandLine(cluster.directory, f"-b {node.address}")
+    for line in ("cluster status", "cluster maintenance list", "migrate check"):
+        with open("/dev/full", "wb") as full_disk:
+            result = subprocess.run(
+                shell.command(line), stdout=full_disk, stderr=subprocess.PIPE, env=shell.environment, timeout=TIMEOUT
+            )
+        assert result.returncode == 1, result
+        assert b"cannot write: No space left on device" in result.stderr, result

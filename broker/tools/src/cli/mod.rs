@@ -230,13 +230,18 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
     printed
 }
 
+/// Ends a command with its output.
 fn print(text: &str) -> ExitCode {
+    exit_code(write_output(text).map(|()| 0))
+}
+
+fn write_output(text: &str) -> anyhow::Result<()> {
     match io::stdout().lock().write_all(text.as_bytes()) {
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            fail(&format!("cannot write: {error}"), FAILED)
+            anyhow::bail!("cannot write: {error}")
         }
-        _ => ExitCode::SUCCESS,
+        _ => Ok(()),
     }
 }
 

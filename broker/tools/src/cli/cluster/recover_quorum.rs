@@ -13,7 +13,7 @@ use runtime::clock;
 
 use super::arguments::RecoverQuorumArguments;
 use crate::cli::arguments::StartArguments;
-use crate::cli::{configure_like_service, print};
+use crate::cli::{configure_like_service, write_output};
 
 const DATA_LOSS_WARNING: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
                     sync.\nTheir brokers count as dead: replicas lead that are in sync here.\n";
@@ -43,17 +43,17 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
 }
 
 fn recover(survivor: SurvivingVoter, arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
-    print(&describe_survivor(&survivor));
+    write_output(&describe_survivor(&survivor))?;
     if survivor.is_sole_voter() {
-        print("It decides alone already: nothing to recover.\n");
+        write_output("It decides alone already: nothing to recover.\n")?;
         return Ok(());
     }
-    print(DATA_LOSS_WARNING);
+    write_output(DATA_LOSS_WARNING)?;
     if arguments.execute {
         survivor.become_sole_voter()?;
-        print(NEXT_STEPS);
+        write_output(NEXT_STEPS)?;
     } else {
-        print("Nothing was changed; --execute does it.\n");
+        write_output("Nothing was changed; --execute does it.\n")?;
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use runtime::clock;
 
 use super::arguments::StatusArguments;
 use super::status_text::{report_text, stop_text};
-use crate::cli::{print, print_error};
+use crate::cli::{print_error, write_output};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The least time between two lines that say what `--wait` waits for.
@@ -52,7 +52,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<
         };
         let Some(awaited) = awaited else {
             let answer = answer?;
-            print(&answer.output);
+            write_output(&answer.output)?;
             return Ok(answer.is_yes);
         };
         let is_due =

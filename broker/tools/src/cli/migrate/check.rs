@@ -14,8 +14,8 @@ use super::finding::{Finding, Level, Subject};
 use super::node_files::{NodeFile, node_files};
 use super::survey::Survey;
 use super::{inspect, readiness, settings};
-use crate::cli::print;
 use crate::cli::row::{Row, table};
+use crate::cli::write_output;
 
 /// Exit code when something blocks the migration.
 const BLOCKED: u8 = 3;
@@ -39,11 +39,11 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &CheckArguments) -> Result<u
         .iter()
         .filter(|finding| finding.level == Level::Blocker)
         .count();
-    print(&if arguments.json {
+    write_output(&if arguments.json {
         json(&findings, &files)
     } else {
         text(&findings, blockers, &files, arguments.output.as_deref())
-    });
+    })?;
     Ok(if blockers == 0 { 0 } else { BLOCKED })
 }
 

@@ -66,10 +66,13 @@ fn run_with(start: StartArguments, work: Work<'_>) -> ExitCode {
         Err(error) => return fail_invalid_config(&error),
     };
     match work(&settings) {
-        Ok(Report { text, is_ok: true }) => print(&text),
-        Ok(Report { text, .. }) => {
-            print(&text);
-            ExitCode::from(FAILED)
+        Ok(Report { text, is_ok }) => {
+            let printed = print(&text);
+            if is_ok {
+                printed
+            } else {
+                ExitCode::from(FAILED)
+            }
         }
         Err(error) => fail(&with_causes(&error), FAILED),
     }

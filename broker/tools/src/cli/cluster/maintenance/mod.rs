@@ -27,7 +27,7 @@ use runtime::clock;
 use self::leadership::Leadership;
 use super::arguments::{MaintenanceArguments, MaintenanceCommand};
 use super::with_cluster;
-use crate::cli::{print, print_error};
+use crate::cli::{print_error, write_output};
 
 /// Exit code of `start` if the broker still leads a partition.
 const STILL_LEADS: u8 = 3;
@@ -57,7 +57,7 @@ pub(super) fn run(command: &MaintenanceCommand) -> Result<u8> {
         MaintenanceCommand::List { cluster, json } => {
             with_cluster(cluster, &needed[..2], |cluster| {
                 let leadership = describe(cluster)?;
-                print(&leadership.text(&leadership.in_maintenance, *json));
+                write_output(&leadership.text(&leadership.in_maintenance, *json))?;
                 Ok(0)
             })
         }
@@ -74,7 +74,7 @@ fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> 
     let sizes = describe_sizes(cluster, &after.state)
         .and_then(|sizes| check_topics_visible(cluster, &after.state, &sizes).map(|()| sizes))
         .with_context(|| format!("broker {id} is in maintenance, but what it leads is unknown"))?;
-    print(&after.text(&[id], arguments.json));
+    write_output(&after.text(&[id], arguments.json))?;
     for successor in after.successors(&before, id) {
         if !sizes.has_reported(successor) {
             print_error(&format!(
@@ -103,7 +103,7 @@ fn end(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<()> {
         }
         Ok(due.is_empty() && !now.in_maintenance.contains(&id))
     })?;
-    print(&after.text(&[id], arguments.json));
+    write_output(&after.text(&[id], arguments.json))?;
     let due = some_of(after.due_to_return(id).map(|partition| partition.name()));
     ensure!(
         due.is_empty(),

@@ -8,7 +8,7 @@ use operations::reassign::progress::Progress;
 use runtime::clock;
 
 use crate::cli::row::{Row, table};
-use crate::cli::{print, print_error};
+use crate::cli::{print_error, write_output};
 use crate::output::SIGTERM_GRACE;
 
 /// The error of a command that a signal has stopped.
@@ -18,6 +18,12 @@ pub(crate) const INTERRUPTED: &str =
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A failure to write does not stop the reassignments.
+fn write_or_report(text: &str) {
+    if let Err(error) = write_output(text) {
+        print_error(&error.to_string());
+    }
+}
+
 #[derive(Debug)]
 pub(in crate::cli) struct Printer {
     pub(in crate::cli) json: bool,
@@ -34,7 +40,7 @@ impl Printer {
     }
 
     pub(in crate::cli) fn line(&self, row: &Row, text: &str) {
-        print(&if self.json {
+        write_or_report(&if self.json {
             row.render(true)
         } else {
             format!("{text}\n")
@@ -42,7 +48,7 @@ impl Printer {
     }
 
     pub(in crate::cli) fn table(&self, rows: &[Row]) {
-        print(&if self.json {
+        write_or_report(&if self.json {
             rows.iter().map(|row| row.render(true)).collect()
         } else {
             table(rows)
