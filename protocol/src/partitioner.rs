@@ -11,15 +11,12 @@ fn murmur2(key: &[u8]) -> u32 {
     const SEED: u32 = 0x9747_b28c;
     let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
     let mut hash = SEED ^ length;
-    let mut words = key.chunks_exact(4);
-    for word in words.by_ref() {
-        let mut bytes = [0; 4];
-        bytes.copy_from_slice(word);
-        let mut mixed = u32::from_le_bytes(bytes).wrapping_mul(M);
+    let (words, rest) = key.as_chunks();
+    for &word in words {
+        let mut mixed = u32::from_le_bytes(word).wrapping_mul(M);
         mixed ^= mixed >> 24;
         hash = hash.wrapping_mul(M) ^ mixed.wrapping_mul(M);
     }
-    let rest = words.remainder();
     if !rest.is_empty() {
         for (shift, byte) in rest.iter().enumerate() {
             hash ^= u32::from(*byte) << (8 * shift);

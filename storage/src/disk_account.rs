@@ -96,9 +96,7 @@ impl DiskAccount {
     pub(crate) fn reserve(self: &Arc<Self>, bytes: u64, free_bytes: u64) -> Option<Reservation> {
         let limit = self.above_reserve(free_bytes);
         let add = |others: u64| others.checked_add(bytes).filter(|all| *all <= limit);
-        self.reserved_bytes
-            .fetch_update(Relaxed, Relaxed, add)
-            .ok()?;
+        self.reserved_bytes.try_update(Relaxed, Relaxed, add).ok()?;
         Some(Reservation {
             account: Arc::clone(self),
             bytes,

@@ -144,7 +144,7 @@ async fn report_intervals(context: Rc<Context>) {
     let Some(begin) = begin_time(&context).await else {
         return;
     };
-    for number in 0.. {
+    for number in 0..u64::MAX {
         let end = begin + (number + 1) * INTERVAL_NANOS;
         tasks::sleep_until(Duration::from_nanos(end)).await;
         let interval = Box::new(context.interval.take());

@@ -336,7 +336,7 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
             );
             let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
-            let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);
+            let full = is_journal_full.then_some(append_order::hold(&shard).await);
             let late = markers::write(&shard, vec![(id, COMMIT)], None);
             let offset = OffsetToCommit {
                 topic: Arc::clone(&topic.name),

@@ -66,7 +66,7 @@ fn check_xml(body: &str, is_deletion: bool) -> Result<()> {
             Ok(Event::Eof) | Err(_) => return Ok(()),
             Ok(_) => continue,
         };
-        let name = str::from_utf8(element.local_name().into_inner())?;
+        let name = element.local_name().into_inner();
         if is_deletion && name == "Error" {
             bail!(
                 "the deletion failed: {:.500}",
@@ -74,7 +74,7 @@ fn check_xml(body: &str, is_deletion: bool) -> Result<()> {
             );
         }
         if REUSED_FIELDS.contains(&name) {
-            let text = reader.read_text(element.name())?.decode()?;
+            let text = reader.read_text(element.name())?;
             check_header(&quick_xml::escape::unescape(&text)?).with_context(|| name.to_owned())?;
         }
     }

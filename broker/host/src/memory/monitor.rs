@@ -117,7 +117,7 @@ fn slots() -> &'static [Slot] {
 
 fn run(budgets: Budgets, gauges: &Gauges, after_sample: &dyn Fn()) {
     let mut rules = Rules::new(budgets);
-    for sample in 0_u64.. {
+    for sample in 0..u64::MAX {
         let resident = gauges.resident_bytes();
         RESIDENT_BYTES.store(resident.unwrap_or_else(runtime::heap::live_bytes), Relaxed);
         let system = gauges.sample();

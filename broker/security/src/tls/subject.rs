@@ -65,18 +65,17 @@ pub(super) fn text_of(value: &Any<'_>) -> Option<String> {
             Some(bytes.iter().copied().map(char::from).collect())
         }
         Tag::BmpString => {
-            let units = bytes.chunks_exact(2).map(|pair| [pair[0], pair[1]]);
-            let units: Vec<u16> = units.map(u16::from_be_bytes).collect();
+            let (pairs, _) = bytes.as_chunks();
+            let units: Vec<u16> = pairs.iter().copied().map(u16::from_be_bytes).collect();
             Some(String::from_utf16_lossy(&units))
         }
         Tag::UniversalString => {
-            let units = bytes
-                .chunks_exact(4)
-                .map(|unit| [unit[0], unit[1], unit[2], unit[3]]);
+            let (units, _) = bytes.as_chunks();
             let character = |unit| char::from_u32(u32::from_be_bytes(unit));
             Some(
                 units
-                    .map(|unit| character(unit).unwrap_or('\u{fffd}'))
+                    .iter()
+                    .map(|&unit| character(unit).unwrap_or('\u{fffd}'))
                     .collect(),
             )
         }

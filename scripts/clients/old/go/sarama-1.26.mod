@@ -1,6 +1,6 @@
 module millrace/old-clients
 
-go 1.26.8
+go 1.27.5
 
 require (
 	github.com/Shopify/sarama v1.26.4

@@ -273,7 +273,7 @@ impl AbortedIndex {
     pub fn decode_before(bytes: &[u8], end_offset: i64) -> Self {
         let mut index = Self::default();
         let mut last_marker = -1;
-        for bytes in bytes.chunks_exact(ENTRY_BYTES) {
+        for bytes in bytes.as_chunks::<ENTRY_BYTES>().0 {
             let entry = decode_entry(bytes);
             let known = entry.filter(|entry| {
                 let follows = entry.last_offset > last_marker;

@@ -250,7 +250,7 @@ impl Index {
         let mut index = Self::default();
         let mut last = IndexEntry::START;
         let seed = seed(base_offset);
-        for stored in bytes.chunks_exact(ENTRY_BYTES) {
+        for stored in bytes.as_chunks::<ENTRY_BYTES>().0 {
             let Some(entry) = IndexEntry::decode(stored, seed) else {
                 break;
             };
