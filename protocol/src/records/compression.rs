@@ -183,6 +183,14 @@ mod tests {
     }
 
     #[test]
+    fn an_lz4_frame_has_the_header_that_kafka_writes() {
+        const HEADER: [u8; 7] = [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82];
+        for payload in [Vec::new(), b"x".to_vec(), text()] {
+            assert!(compressed(Compression::Lz4, &payload).starts_with(&HEADER));
+        }
+    }
+
+    #[test]
     fn one_byte_over_the_cap_is_rejected() {
         for codec in Compression::ALL {
             let small = compressed(codec, &text());

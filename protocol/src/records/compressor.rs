@@ -62,7 +62,11 @@ impl<W: Write> Compressor<W> {
             Self::Uncompressed(_) => Ok(()),
             Self::Gzip(encoder) => encoder.finish().map(drop),
             Self::Snappy(mut encoder) => encoder.flush(),
-            Self::Lz4(encoder) => encoder.finish().map(drop).map_err(Into::into),
+            Self::Lz4(mut encoder) => {
+                // Otherwise a frame of one block would state its content size, which Kafka omits.
+                encoder.flush()?;
+                encoder.finish().map(drop).map_err(Into::into)
+            }
             Self::Zstd(encoder) => encoder.finish().map(drop),
         }
     }
