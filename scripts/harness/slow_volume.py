@@ -8,6 +8,7 @@ import mmap
 import os
 import signal
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -59,8 +60,8 @@ class VolumeFile:
     The caller unmounts `mount_point`, and the server ends when the file is closed too. `cleanup` waits for that."""
 
     def __init__(self, mount_point: Path, size: int, cleanup: contextlib.ExitStack) -> None:
-        shared_memory = os.memfd_create("control")
-        cleanup.callback(os.close, shared_memory)
+        # Builds of Python for an old C library have no os.memfd_create.
+        shared_memory = cleanup.enter_context(tempfile.TemporaryFile(dir="/dev/shm")).fileno()
         os.truncate(shared_memory, ctypes.sizeof(_Control))
         self._control = _Control.from_buffer(mmap.mmap(shared_memory, 0))
         self.set_limits(SlowVolume())

@@ -120,7 +120,7 @@ const admin = {
   groups: () => withAdmin(async admin => [...(await admin.listGroups()).keys()]),
   memberCount: group => withAdmin(async admin => {
     const described = (await admin.describeGroups({ groups: [group] })).get(group)
-    return described.state === 'STABLE' ? described.members.size : 0
+    return described.state === 'Stable' ? described.members.size : 0
   }),
   deleteGroup: group => withAdmin(admin => admin.deleteGroups({ groups: [group] })),
   deleteTopic: topic => withAdmin(admin => admin.deleteTopics({ topics: [topic] })),
