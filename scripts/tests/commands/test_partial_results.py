@@ -1,12 +1,16 @@
 """With a broker unreachable or a partition offline, Millrace's commands print the rest and name what is missing."""
 
+import os
 import subprocess
 
 import pytest
 
+import paths
 from harness import BROKER, TIMEOUT, Node, wait_until
 from tests.commands.command_line import CommandLine, json_lines
 from tests.commands.kafka_scripts import Scripts
+
+CORRUPT = 3
 
 
 @pytest.fixture
@@ -60,10 +64,24 @@ def test_commands_name_an_offline_partition(cluster, shell):
 def test_a_command_fails_if_its_report_cannot_be_written(cluster):
     [node] = cluster.start()
     shell = CommandLine(cluster.directory, f"-b {node.address}")
-    for line in ("cluster status", "cluster maintenance list", "migrate check"):
+    shell.create("orders")
+    for line in ("cluster status", "cluster maintenance list", "cluster balance", "migrate check", "topic --help"):
         with open("/dev/full", "wb") as full_disk:
             result = subprocess.run(
                 shell.command(line), stdout=full_disk, stderr=subprocess.PIPE, env=shell.environment, timeout=TIMEOUT
             )
         assert result.returncode == 1, result
         assert b"cannot write: No space left on device" in result.stderr, result
+
+
+def test_log_verify_reports_corruption_although_its_reader_has_gone(cluster):
+    [node] = cluster.start()
+    CommandLine(cluster.directory, f"-b {node.address}").run("produce orders", "original\n")
+    node.stop()
+    [segment] = node.data.glob("orders-0/*.log")
+    segment.write_bytes(segment.read_bytes().replace(b"original", b"modified"))
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as closed_pipe:
+        result = subprocess.run([paths.MILLRACE, "log", "verify", node.data], stdout=closed_pipe, timeout=TIMEOUT)
+    assert result.returncode == CORRUPT

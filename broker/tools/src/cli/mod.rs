@@ -72,10 +72,12 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     let parsed = match CommandLine::try_parse_from(&line) {
         Ok(parsed) => parsed,
         Err(error) => {
-            // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
-            // print cannot be reported anywhere.
-            drop(error.print());
-            if error.use_stderr() && is_invoked_as("kafka-storage") {
+            let printed = error.print();
+            // clap also returns `--help` and `--version` as errors.
+            if !error.use_stderr() {
+                return exit_code(check_written(printed).map(|()| 0));
+            }
+            if is_invoked_as("kafka-storage") {
                 return ExitCode::from(FAILED); // Kafka's code for a usage error
             }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(INVALID_USAGE));
@@ -236,7 +238,11 @@ fn print(text: &str) -> ExitCode {
 }
 
 fn write_output(text: &str) -> anyhow::Result<()> {
-    match io::stdout().lock().write_all(text.as_bytes()) {
+    check_written(io::stdout().lock().write_all(text.as_bytes()))
+}
+
+fn check_written(written: io::Result<()>) -> anyhow::Result<()> {
+    match written {
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             anyhow::bail!("cannot write: {error}")

@@ -191,7 +191,7 @@ fn execute(
     is_plan_short_of_space: bool,
 ) -> Result<()> {
     if !arguments.execute {
-        return Ok(());
+        return printer.finish_dry_run();
     }
     // Any broker will do if the bootstrap server fails meanwhile.
     cluster.prefer_other_brokers(ANY)?;

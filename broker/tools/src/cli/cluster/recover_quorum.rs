@@ -51,7 +51,9 @@ fn recover(survivor: SurvivingVoter, arguments: &RecoverQuorumArguments) -> anyh
     write_output(DATA_LOSS_WARNING)?;
     if arguments.execute {
         survivor.become_sole_voter()?;
-        write_output(NEXT_STEPS)?;
+        write_output(NEXT_STEPS).map_err(|error| {
+            anyhow::anyhow!("{error}, but the quorum is recovered\n{NEXT_STEPS}")
+        })?;
     } else {
         write_output("Nothing was changed; --execute does it.\n")?;
     }

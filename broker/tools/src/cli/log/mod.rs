@@ -34,7 +34,7 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
             {
                 super::print_error(&note);
             }
-            let mut output = Output::new(arguments.json);
+            let mut output = Output::new(arguments.json, ClosedPipe::Stops);
             let dumped = dump::run(arguments, &mut output);
             dumped.and_then(|()| Ok(output.finish()?)).map(|()| 0)
         }
@@ -56,22 +56,33 @@ fn is_broken_pipe(error: &anyhow::Error) -> bool {
     io.is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
 }
 
+/// What it means for a command that its reader has closed the pipe.
+#[derive(Clone, Copy)]
+enum ClosedPipe {
+    Stops,
+    /// The exit code or the changes of the command matter without its output.
+    IsIgnored,
+}
+
 /// Rows on standard output, as text or JSON.
 struct Output {
     json: bool,
+    closed_pipe: ClosedPipe,
     writer: BufWriter<StdoutLock<'static>>,
 }
 
 impl Output {
-    fn new(json: bool) -> Self {
+    fn new(json: bool, closed_pipe: ClosedPipe) -> Self {
         Self {
             json,
+            closed_pipe,
             writer: BufWriter::with_capacity(1 << 16, io::stdout().lock()),
         }
     }
 
     fn row(&mut self, row: &Row) -> io::Result<()> {
-        self.writer.write_all(row.render(self.json).as_bytes())
+        let written = self.writer.write_all(row.render(self.json).as_bytes());
+        self.check(written)
     }
 
     /// Prints a human-readable line, except in JSON mode.
@@ -79,10 +90,21 @@ impl Output {
         if self.json {
             return Ok(());
         }
-        writeln!(self.writer, "{text}")
+        let written = writeln!(self.writer, "{text}");
+        self.check(written)
     }
 
     fn finish(&mut self) -> io::Result<()> {
-        self.writer.flush()
+        let written = self.writer.flush();
+        self.check(written)
+    }
+
+    fn check(&self, written: io::Result<()>) -> io::Result<()> {
+        match (written, self.closed_pipe) {
+            (Err(error), ClosedPipe::IsIgnored) if error.kind() == io::ErrorKind::BrokenPipe => {
+                Ok(())
+            }
+            (written, _) => written,
+        }
     }
 }

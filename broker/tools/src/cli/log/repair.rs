@@ -13,7 +13,7 @@ use storage::offline::{
 use super::arguments::RepairArguments;
 use super::target::Target;
 use super::verify::{journal_findings, row_of};
-use super::{CORRUPT, Output};
+use super::{CORRUPT, ClosedPipe, Output};
 use crate::cli::row::Row;
 
 /// What the marker means, printed once after the steps.
@@ -32,7 +32,7 @@ fn repair(target: &Target, arguments: &RepairArguments) -> anyhow::Result<u8> {
     let data_dir = &target.data_dir;
     // Take the same lock as a broker, which records this process's id.
     let _lock = DirectoryLock::take(data_dir)?;
-    let mut output = Output::new(arguments.what.json);
+    let mut output = Output::new(arguments.what.json, ClosedPipe::IsIgnored);
     let mut repairer = Repairer {
         execute: arguments.execute,
         steps: 0,

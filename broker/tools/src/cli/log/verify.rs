@@ -15,12 +15,12 @@ use storage::offline::{Effect, Finding, Journals, bytes_of, check_partition};
 use super::arguments::VerifyArguments;
 use super::progress::Progress;
 use super::target::Target;
-use super::{CORRUPT, Output};
+use super::{CORRUPT, ClosedPipe, Output};
 use crate::cli::row::Row;
 
 /// Checks what the arguments name; returns the exit code.
 pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Result<u8> {
-    let mut output = Output::new(arguments.json);
+    let mut output = Output::new(arguments.json, ClosedPipe::IsIgnored);
     let mut count = Totals::default();
     let journals = Journals::read(&target.data_dir)?;
     if target.is_whole {

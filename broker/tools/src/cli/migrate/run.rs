@@ -49,7 +49,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &RunArguments) -> Result<()>
     targets::check_space(&traffic, &sizes)?;
     printer.table(&target_rows(&state, &sizes, &brokers, &traffic));
     if arguments.dry_run {
-        return Ok(());
+        return printer.finish_dry_run();
     }
 
     let executor = executor(arguments, &brokers);

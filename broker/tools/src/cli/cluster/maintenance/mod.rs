@@ -74,7 +74,7 @@ fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> 
     let sizes = describe_sizes(cluster, &after.state)
         .and_then(|sizes| check_topics_visible(cluster, &after.state, &sizes).map(|()| sizes))
         .with_context(|| format!("broker {id} is in maintenance, but what it leads is unknown"))?;
-    write_output(&after.text(&[id], arguments.json))?;
+    let written = write_output(&after.text(&[id], arguments.json));
     for successor in after.successors(&before, id) {
         if !sizes.has_reported(successor) {
             print_error(&format!(
@@ -87,6 +87,7 @@ fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> 
         "leadership has not moved off broker {id} within {} s; its maintenance continues. See `millrace cluster status`",
         arguments.timeout
     );
+    written.with_context(|| format!("broker {id} is in maintenance"))?;
     let leads = after.led_by(id).next().is_some();
     Ok(if leads { STILL_LEADS } else { 0 })
 }
@@ -103,14 +104,14 @@ fn end(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<()> {
         }
         Ok(due.is_empty() && !now.in_maintenance.contains(&id))
     })?;
-    write_output(&after.text(&[id], arguments.json))?;
+    let written = write_output(&after.text(&[id], arguments.json));
     let due = some_of(after.due_to_return(id).map(|partition| partition.name()));
     ensure!(
         due.is_empty(),
         "the maintenance of broker {id} has ended, but it was not elected for {due} within {} s: run this command again",
         arguments.timeout
     );
-    Ok(())
+    written.with_context(|| format!("the maintenance of broker {id} has ended"))
 }
 
 /// A broker that was decommissioned during its maintenance is still in the list.

@@ -1,5 +1,6 @@
 //! Prints the events of the executor for a command, as text or JSON. Shell.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use admin::text::size;
@@ -18,17 +19,12 @@ pub(crate) const INTERRUPTED: &str =
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A failure to write does not stop the reassignments.
-fn write_or_report(text: &str) {
-    if let Err(error) = write_output(text) {
-        print_error(&error.to_string());
-    }
-}
-
 #[derive(Debug)]
 pub(in crate::cli) struct Printer {
     pub(in crate::cli) json: bool,
     /// When progress was last printed, and how many partitions were left.
     printed: Option<(Duration, usize)>,
+    has_failed: Cell<bool>,
 }
 
 impl Printer {
@@ -36,11 +32,28 @@ impl Printer {
         Self {
             json,
             printed: None,
+            has_failed: Cell::new(false),
         }
     }
 
+    fn write(&self, text: &str) {
+        if let Err(error) = write_output(text) {
+            print_error(&error.to_string());
+            self.has_failed.set(true);
+        }
+    }
+
+    /// The output is the only result of a dry run.
+    pub(in crate::cli) fn finish_dry_run(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            !self.has_failed.get(),
+            "the plan was not printed completely"
+        );
+        Ok(())
+    }
+
     pub(in crate::cli) fn line(&self, row: &Row, text: &str) {
-        write_or_report(&if self.json {
+        self.write(&if self.json {
             row.render(true)
         } else {
             format!("{text}\n")
@@ -48,7 +61,7 @@ impl Printer {
     }
 
     pub(in crate::cli) fn table(&self, rows: &[Row]) {
-        write_or_report(&if self.json {
+        self.write(&if self.json {
             rows.iter().map(|row| row.render(true)).collect()
         } else {
             table(rows)
