@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use serde::Deserialize;
 
-use super::{Settings, Workload, client_config};
+use super::{Settings, Workload, client_config, yaml_file};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -32,7 +32,7 @@ struct OptionalKeys {
 /// Reads a workload file with that benchmark's defaults.
 pub(crate) fn parse_workload(text: &str) -> Result<Workload> {
     let mut workload = Workload::parse(text)?;
-    let given: OptionalKeys = serde_saphyr::from_str(text)?;
+    let given: OptionalKeys = yaml_file::parse(text)?;
     workload.groups = given.groups.unwrap_or(true);
     workload.commit_after_fetch = given.commit_after_fetch.unwrap_or(true);
     workload.warmup_duration_minutes = given.warmup_duration_minutes.unwrap_or(WARM_UP_MINUTES);
@@ -46,13 +46,13 @@ pub(crate) fn parse_workload(text: &str) -> Result<Workload> {
 
 /// Puts a driver file's settings into the workload; returns the bootstrap servers that it names.
 pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<String>> {
-    let text = super::yaml_file::read(path)?;
+    let text = yaml_file::read(path)?;
     merge(&text, workload).map_err(|error| anyhow!("{}: {error}", path.display()))
 }
 
 fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>> {
     // The snippet of an error quotes the file, which may hold passwords.
-    let driver = serde_saphyr::from_str::<Driver>(text);
+    let driver = yaml_file::parse::<Driver>(text);
     let driver = driver.map_err(|error| anyhow!("{}", error.without_snippet()))?;
     if driver.replication_factor.is_some() {
         workload.replication_factor = driver.replication_factor;
@@ -75,6 +75,20 @@ fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_and_booleans_may_be_quoted() {
+        let mut workload = parse_workload("{topics: '4', groups: 'false'}").unwrap();
+        merge(r#"replicationFactor: "3""#, &mut workload).unwrap();
+        assert_eq!(
+            (
+                workload.topics,
+                workload.groups,
+                workload.replication_factor
+            ),
+            (4, false, Some(3))
+        );
+    }
 
     #[test]
     fn a_workload_has_a_warm_up_and_groups_unless_it_says_otherwise() {

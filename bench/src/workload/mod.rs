@@ -180,7 +180,7 @@ impl Workload {
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self> {
-        let mut workload: Self = serde_saphyr::from_str(text)?;
+        let mut workload: Self = yaml_file::parse(text)?;
         if workload.use_randomized_payloads {
             workload.content = Content::Ratio(workload.random_bytes_ratio);
         }

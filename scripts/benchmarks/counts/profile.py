@@ -16,7 +16,7 @@ EVENTS = {
     EPOLL_CALLS: ["sysCount"],
 }
 # These are the entry points of mimalloc that Rust's allocations and reallocations reach.
-ALLOCATES = re.compile(r"mi_(m|z|re)alloc(_aligned)?")
+ALLOCATES = re.compile(r"mi_w?(m|z|re)alloc(_aligned|_small)?")
 IN_MIMALLOC = re.compile(r"_?mi_")
 # A copy or a comparison is charged to its caller, since a rise of `memcpy` alone would not say where to look.
 MEMORY_ROUTINE = re.compile(r"_*(mem(cpy|move|set|cmp)|bcmp)")

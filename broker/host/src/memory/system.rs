@@ -37,17 +37,10 @@ pub fn bytes() -> Option<u64> {
 }
 
 /// Returns freed memory to the system now. The allocator would keep it for a second or longer.
-#[expect(
-    unsafe_code,
-    reason = "the allocator's crate does not export this function"
-)]
 pub fn release_freed() {
-    // SAFETY: this is the signature in `mimalloc.h`, and any thread may call the function at any time.
-    unsafe extern "C" {
-        safe fn mi_collect(force: bool);
-    }
-    mi_collect(true);
+    mimalloc::collect(true);
     #[cfg(target_env = "gnu")]
+    #[expect(unsafe_code, reason = "calls the C library's allocator")]
     // SAFETY: any thread may call it at any time. Extents come from this allocator.
     unsafe {
         libc::malloc_trim(0);
