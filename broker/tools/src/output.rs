@@ -35,16 +35,16 @@ pub(crate) fn warn(text: &str) {
     errln!("millrace: warning: {}", escaped(text));
 }
 
+pub(crate) fn is_broken_pipe(error: &anyhow::Error) -> bool {
+    let cause = error.downcast_ref::<io::Error>();
+    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
+}
+
 /// Reports an error and returns the exit code. A closed pipe (`| head`) is not a failure.
 pub(crate) fn exit_code(
     done: Result<()>,
     report: impl FnOnce(&anyhow::Error) -> Result<()>,
 ) -> ExitCode {
-    let is_broken_pipe = |error: &anyhow::Error| {
-        error
-            .downcast_ref::<io::Error>()
-            .is_some_and(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
-    };
     match done {
         Err(error) if !is_broken_pipe(&error) => {
             drop(report(&error));

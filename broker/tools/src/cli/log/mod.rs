@@ -14,11 +14,10 @@ mod verify;
 use std::io::{self, BufWriter, StdoutLock, Write as _};
 use std::process::ExitCode;
 
-use admin::text::with_causes;
-
 use self::arguments::LogCommand;
 use self::target::Target;
 use super::row::Row;
+use crate::output::is_broken_pipe;
 
 /// Exit code when corruption was found or a repair is needed.
 const CORRUPT: u8 = 3;
@@ -44,16 +43,10 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
         LogCommand::Repair(arguments) => repair::run(arguments),
     };
     match done {
-        Ok(code) => ExitCode::from(code),
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
-        Err(error) => super::fail(&with_causes(&error), super::FAILED),
+        done => super::exit_code(done),
     }
-}
-
-fn is_broken_pipe(error: &anyhow::Error) -> bool {
-    let io = error.downcast_ref::<io::Error>();
-    io.is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
 }
 
 /// What it means for a command that its reader has closed the pipe.

@@ -12,7 +12,6 @@ pub(super) mod schemas;
 mod segment;
 pub(super) mod value;
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -26,6 +25,7 @@ use report::Report;
 use segment::SegmentOptions;
 
 use crate::kafka_scripts::LocalScript;
+use crate::output::is_broken_pipe;
 
 const STRING_DECODER: &str = "org.apache.kafka.tools.api.StringDecoder";
 
@@ -181,9 +181,4 @@ fn snapshot_heading(path: &Path) -> Option<String> {
     let offset: i64 = offset.parse().ok()?;
     let epoch: i32 = epoch.parse().ok()?;
     Some(format!("Snapshot end offset: {offset}, epoch: {epoch}"))
-}
-
-fn is_broken_pipe(error: &anyhow::Error) -> bool {
-    let cause = error.downcast_ref::<io::Error>();
-    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
 }
