@@ -6,6 +6,13 @@ import { Admin, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTy
 import { readCommitted } from './committed.js'
 import scenario from './scenario.js'
 
+// The library calls this function, which Debian 12's Node.js 18 lacks.
+Promise.withResolvers ??= () => {
+  const resolvers = {}
+  resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }))
+  return resolvers
+}
+
 const MAX_WAIT = 500
 const base = { clientId: 'platformatic', bootstrapBrokers: [process.argv[2]], retries: 5 }
 
