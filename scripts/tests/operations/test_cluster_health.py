@@ -38,6 +38,7 @@ HEALTHY, UNHEALTHY = 0, 3
 STORAGE_ERROR = 56
 DESCRIBE_LOG_DIRS = 35
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
+METADATA_LOG = "__cluster_metadata-0"
 TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
 DISK_LIMIT = "millrace.auto.balance.disk.limit.percent"
 THROTTLE = "millrace.auto.balance.throttle.bytes.per.second"
@@ -115,6 +116,17 @@ def test_a_disk_is_a_warning_before_it_rejects_writes_and_critical_then(cluster:
     wait_until(lambda: produce() == 0, "writes are accepted")
 
 
+def wait_for_controller_registrations(node: Node, count: int) -> None:
+    """Reads the metadata log, since a node does not log a registration that precedes its first metadata image."""
+
+    def registrations() -> int:
+        # A write in progress can look like a damaged batch, so any exit status is accepted.
+        dump = millrace("log", "dump", "--deep", "--print-data", node.data / METADATA_LOG, status=None)
+        return dump.stdout.count("RegisterControllerRecord")
+
+    wait_until(lambda: registrations() == count, f"the metadata log has {count} registrations of the controller")
+
+
 def test_a_partition_that_its_leader_cannot_serve_is_critical(cluster: Cluster) -> None:
     node = cluster.add()
     node.prefix = SURVIVES_FILE_LIMIT
@@ -123,12 +135,12 @@ def test_a_partition_that_its_leader_cannot_serve_is_critical(cluster: Cluster) 
     for topic in ("lost", "events"):
         cluster.admin.create_topic(topic)
         cluster.fill(topic, KIB)
-    node.wait_for_log("controller registered")
+    wait_for_controller_registrations(node, 1)
     node.stop()
     shutil.rmtree(node.data / "lost-0")
     node.start()
     # That write follows the startup, and under the limit it would fail the metadata log.
-    wait_until(lambda: len(node.log_lines("controller registered")) == 2, "the controller has registered again")
+    wait_for_controller_registrations(node, 2)
     [message] = wait_for_problems(node, ("offline_partitions", "critical"))
     assert "lost-0: their files are missing" in message
     cluster.admin.delete_topic("lost")
