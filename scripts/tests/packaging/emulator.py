@@ -24,7 +24,10 @@ class Guest:
     def boot(self, script, version, *programs):
         binaries = [paths.MILLRACE, paths.BENCH, *programs]
         run("install", "-Ds", "-t", self.root / "bin", *binaries)
-        run("cp", "--parents", *set(re.findall(r"(/\S+) \(0x", run("ldd", *binaries, status=None).stdout)), self.root)
+        needed = run("ldd", *binaries, status=None).stdout
+        # The guest's loader searches only the default directories, and a compiler may keep its libraries elsewhere.
+        run("install", "-Dt", self.root / "lib", *set(re.findall(r"=> (/\S+) \(0x", needed)))
+        run("cp", "--parents", *set(re.findall(r"(?m)^\s+(/\S+) \(0x", needed)), self.root)
         return self._run(script, paths.SYSTEMS, version, "ttyS0", "qemu-system-x86_64 -cpu Westmere")
 
     def boot_arm64(self, script, package):
