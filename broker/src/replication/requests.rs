@@ -2,6 +2,9 @@
 //!
 //! One request is always in flight. If the leader accepts pipelining, another follows whenever there is something to
 //! report, such as a completed write. It makes the leader respond to the one before it.
+//!
+//! The leader closes the connection if a request arrives after the SASL session has expired. So no request is sent or
+//! waits at the leader once re-authentication is due, and the fetcher re-authenticates after the last response.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -44,7 +47,7 @@ pub(super) struct Sent {
     reservations: Vec<Reservation>,
 }
 
-/// Offset lookups and re-authentication need a connection without a fetch in flight.
+/// Offset lookups need a connection without a fetch in flight.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Drain {
     #[default]
@@ -77,14 +80,12 @@ impl Fetcher {
                 }
                 connection.reauthenticate_if_due().await?;
                 self.was_emptied.set(false);
-                let Some(sent) = self.send(shard, &mut connection.outlet).await? else {
+                let due = connection.reauthentication_due();
+                let Some(sent) = self.send(shard, &mut connection.outlet, due).await? else {
                     self.wait_for_fetchable().await;
                     continue;
                 };
                 in_flight.push_back(sent);
-            } else if (connection.reauthentication_due()).is_some_and(|due| due <= clock::latest())
-            {
-                self.want_drain();
             }
             let response = self.receive(shard, &mut connection, &mut in_flight).await?;
             let Some((response, mut sent)) = response.zip(in_flight.pop_front()) else {
@@ -136,13 +137,15 @@ impl Fetcher {
         connection: &mut Connection,
         in_flight: &mut VecDeque<Sent>,
     ) -> Result<Option<FetchResponse>, ConnectionError> {
+        let reauthentication_due = connection.reauthentication_due();
+        let may_send = || reauthentication_due.is_none_or(|due| clock::latest() < due);
         let Connection { inlet, outlet, .. } = connection;
         let frame = {
             let mut frame = pin!(inlet.frame());
             loop {
                 let is_awaited = || self.is_awaited.get() && !self.plan.borrow().is_pipelined();
-                let has_work =
-                    || self.was_emptied.get() || is_awaited() || self.has_request(in_flight.len());
+                let has_request = || self.has_request(in_flight.len()) && may_send();
+                let has_work = || self.was_emptied.get() || is_awaited() || has_request();
                 let interrupted = async {
                     self.wait_for(has_work).await;
                     None
@@ -163,7 +166,7 @@ impl Fetcher {
                     break frame;
                 }
                 tasks::turn_end().await; // the other writes of the same commit complete
-                in_flight.extend(self.send(shard, outlet).await?);
+                in_flight.extend(self.send(shard, outlet, reauthentication_due).await?);
             }
         };
         let version = outlet.version::<FetchRequest>()?;
@@ -184,17 +187,28 @@ impl Fetcher {
         plan.is_pipelined() && has_reason && in_flight < in_flight_max && plan.has_fetchable()
     }
 
-    /// Sends the next request. Returns `None` if no partition can be fetched now.
+    /// Sends the next request. Returns `None` if no partition can be fetched now, or if re-authentication is due.
     async fn send(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
         outlet: &mut WriteHalf,
+        reauthentication_due: Option<Duration>,
     ) -> Result<Option<Sent>, ConnectionError> {
         let Some(reservations) = self.prepare_request(shard).await else {
             return Ok(None);
         };
         let now = clock::monotonic();
+        // This is checked after the preparation, which may have waited for the disk.
+        if reauthentication_due.is_some_and(|due| due <= now) {
+            return Ok(None);
+        }
         let mut request = self.build_request(shard, now);
+        if let Some(due) = reauthentication_due {
+            // It is rounded up, so that the response does not arrive just before that time.
+            let left_ms =
+                i32::try_from(due.saturating_sub(now).as_millis() + 1).unwrap_or(i32::MAX);
+            request.max_wait_ms = request.max_wait_ms.min(left_ms);
+        }
         self.is_awaited.set(false);
         if self.drain.get() == Drain::Wanted {
             self.drain.set(Drain::Begun);

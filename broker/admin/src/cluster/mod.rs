@@ -27,7 +27,7 @@ pub mod transactions;
 mod users;
 pub mod voters;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -167,11 +167,7 @@ impl Cluster {
         let ring = self.ring.clone();
         let deadline = self.deadline;
         for (node, _) in requests {
-            run_until(
-                &ring,
-                deadline,
-                self.connection(*node)?.reauthenticate_if_due(),
-            )??;
+            self.connection(*node)?;
         }
         // After a failure all connections are dropped, because they may still have responses in flight.
         let mut connections = mem::take(&mut self.connections);
@@ -281,8 +277,14 @@ async fn exchange<R: Request>(
         .iter()
         .find(|(key, _)| *key == R::KEY)
         .map_or(i16::MAX, |(_, version)| *version);
+    let mut nodes_with_requests = BTreeSet::new();
     for (node, request) in requests {
-        let outlet = &mut connections.get_mut(node).context("not connected")?.outlet;
+        let connection = connections.get_mut(node).context("not connected")?;
+        // If this were done earlier, the session could expire during the wait for another node.
+        if nodes_with_requests.insert(*node) {
+            connection.reauthenticate_if_due().await?;
+        }
+        let outlet = &mut connection.outlet;
         outlet
             .send(request, outlet.version::<R>()?.min(newest))
             .await?;
