@@ -3,8 +3,9 @@
 //! One request is always in flight. If the leader accepts pipelining, another follows whenever there is something to
 //! report, such as a completed write. It makes the leader respond to the one before it.
 //!
-//! The leader closes the connection if a request arrives after the SASL session has expired. So no request is sent or
-//! waits at the leader once re-authentication is due, and the fetcher re-authenticates after the last response.
+//! The leader closes the connection if a request arrives after the SASL session has expired. So no request is sent once
+//! re-authentication is due, and the fetcher re-authenticates after the last response. Each request's wait ends at that
+//! time. The leader counts the wait from when it reads the request, so a leader that has paused responds that much later.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -204,7 +205,7 @@ impl Fetcher {
         }
         let mut request = self.build_request(shard, now);
         if let Some(due) = reauthentication_due {
-            // It is rounded up, so that the response does not arrive just before that time.
+            // The wait is rounded up, so that the response does not arrive just before that time.
             let left_ms =
                 i32::try_from(due.saturating_sub(now).as_millis() + 1).unwrap_or(i32::MAX);
             request.max_wait_ms = request.max_wait_ms.min(left_ms);

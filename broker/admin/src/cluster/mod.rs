@@ -27,7 +27,7 @@ pub mod transactions;
 mod users;
 pub mod voters;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::mem;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -277,17 +277,18 @@ async fn exchange<R: Request>(
         .iter()
         .find(|(key, _)| *key == R::KEY)
         .map_or(i16::MAX, |(_, version)| *version);
-    let mut nodes_with_requests = BTreeSet::new();
+    let mut requests_by_node: BTreeMap<i32, Vec<&R>> = BTreeMap::new();
     for (node, request) in requests {
-        let connection = connections.get_mut(node).context("not connected")?;
-        // If this were done earlier, the session could expire during the wait for another node.
-        if nodes_with_requests.insert(*node) {
-            connection.reauthenticate_if_due().await?;
+        requests_by_node.entry(*node).or_default().push(request);
+    }
+    // A node's requests directly follow its re-authentication, or its session could expire during the wait for another node.
+    for (node, requests) in requests_by_node {
+        let connection = connections.get_mut(&node).context("not connected")?;
+        connection.reauthenticate_if_due().await?;
+        let version = connection.outlet.version::<R>()?.min(newest);
+        for request in requests {
+            connection.outlet.send(request, version).await?;
         }
-        let outlet = &mut connection.outlet;
-        outlet
-            .send(request, outlet.version::<R>()?.min(newest))
-            .await?;
     }
     let mut responses = Vec::new();
     let mut frame_bytes_left = memory.bytes;
