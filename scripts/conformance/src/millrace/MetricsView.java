@@ -74,7 +74,9 @@ public class MetricsView {
   private static long uncleanElections() throws IOException {
     long count = 0;
     for (Node node : Node.ALL) {
-      if (node.isController) count += node.metric(UNCLEAN_ELECTIONS, 0);
+      if (!node.isController) continue;
+      new ClusterView(node).awaitElectionsInMetrics();
+      count += node.metric(UNCLEAN_ELECTIONS, 0);
     }
     return count;
   }
