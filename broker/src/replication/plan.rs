@@ -312,18 +312,25 @@ impl Plan {
         self.to_send.extend(due.map(|(id, _)| id));
     }
 
-    /// How long the next request may wait at the leader: not beyond the time when a paused partition is due, unless a
-    /// further request can end the wait.
-    fn wait_max(&self, configured: Duration, now: Duration) -> Duration {
+    /// How long the next request may wait at the leader: not beyond `deadline`, nor beyond the time when a paused
+    /// partition is due, unless a further request can end the wait.
+    fn wait_max(
+        &self,
+        configured: Duration,
+        now: Duration,
+        deadline: Option<Duration>,
+    ) -> Duration {
+        // rounded up, because the request has whole milliseconds
+        let time_until = |time: Duration| time.saturating_sub(now) + Duration::from_millis(1);
+        let wait_max = deadline.map_or(configured, |time| configured.min(time_until(time)));
         if self.is_pipelined {
-            return configured;
+            return wait_max;
         }
         let waits = self.paused.values().map(|pause| match pause {
-            // rounded up, because the request has whole milliseconds
-            Pause::Until(until) => until.saturating_sub(now) + Duration::from_millis(1),
+            Pause::Until(until) => time_until(*until),
             Pause::Suspended(_) => WAIT_WHILE_SUSPENDED,
         });
-        waits.fold(configured, Duration::min)
+        waits.fold(wait_max, Duration::min)
     }
 
     /// Makes the next request a full fetch. Call it for a new connection, or when the leader does not know the session.
@@ -340,13 +347,15 @@ impl Plan {
         self.to_send = self.fetchable().collect();
     }
 
-    /// Builds the next request. A replica for which `describe` returns `None` is left out.
+    /// Builds the next request. A replica for which `describe` returns `None` is left out. The leader responds
+    /// by `deadline`.
     pub(super) fn request(
         &mut self,
         replica: ReplicaState,
         settings: &ReplicationSettings,
         size: &FetchSize,
         now: Duration,
+        deadline: Option<Duration>,
         describe: impl Fn(PartitionId, Option<Position>) -> Option<Listed>,
     ) -> FetchRequest {
         self.check_invariants();
@@ -355,7 +364,7 @@ impl Plan {
         if std::mem::take(&mut self.has_resumed) || self.session_epoch == EPOCH_INITIAL {
             self.sort_by_last_progress(&mut ids);
         }
-        let wait_max = self.wait_max(settings.fetch_wait_max, now);
+        let wait_max = self.wait_max(settings.fetch_wait_max, now, deadline);
         let mut topics: Vec<FetchTopic> = Vec::new();
         for id in ids {
             let Some(partition) = self.list(id, size, &describe) else {
@@ -550,6 +559,7 @@ pub(super) mod tests {
                 &settings,
                 &size,
                 Duration::ZERO,
+                None,
                 describe,
             );
             let sent = [
@@ -585,6 +595,7 @@ pub(super) mod tests {
             &settings(),
             &size,
             Duration::ZERO,
+            None,
             describe,
         )
     }
@@ -748,12 +759,29 @@ pub(super) mod tests {
     fn a_request_does_not_wait_at_the_leader_beyond_a_pause() {
         let (mut plan, millis) = (Plan::default(), Duration::from_millis);
         plan.add(PartitionId::new(TOPIC, 0));
-        assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
+        assert_eq!(plan.wait_max(millis(500), millis(0), None), millis(500));
         plan.pause(PartitionId::new(TOPIC, 0), millis(1000));
-        assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
-        assert_eq!(plan.wait_max(millis(500), millis(900)), millis(101));
+        assert_eq!(plan.wait_max(millis(500), millis(0), None), millis(500));
+        assert_eq!(plan.wait_max(millis(500), millis(900), None), millis(101));
         plan.suspend(&[PartitionId::new(TOPIC, 0)]);
-        assert_eq!(plan.wait_max(millis(500), millis(0)), WAIT_WHILE_SUSPENDED);
+        assert_eq!(
+            plan.wait_max(millis(500), millis(0), None),
+            WAIT_WHILE_SUSPENDED
+        );
+    }
+
+    #[test]
+    fn a_request_does_not_wait_at_the_leader_beyond_its_deadline() {
+        let millis = Duration::from_millis;
+        for is_pipelined in [false, true] {
+            let plan = Plan {
+                is_pipelined,
+                ..Plan::default()
+            };
+            let wait_max = |now| plan.wait_max(millis(500), now, Some(millis(1000)));
+            assert_eq!(wait_max(millis(0)), millis(500));
+            assert_eq!(wait_max(millis(900)), millis(101));
+        }
     }
 
     #[test]

@@ -203,13 +203,7 @@ impl Fetcher {
         if reauthentication_due.is_some_and(|due| due <= now) {
             return Ok(None);
         }
-        let mut request = self.build_request(shard, now);
-        if let Some(due) = reauthentication_due {
-            // The wait is rounded up, so that the response does not arrive just before that time.
-            let left_ms =
-                i32::try_from(due.saturating_sub(now).as_millis() + 1).unwrap_or(i32::MAX);
-            request.max_wait_ms = request.max_wait_ms.min(left_ms);
-        }
+        let mut request = self.build_request(shard, now, reauthentication_due);
         self.is_awaited.set(false);
         if self.drain.get() == Drain::Wanted {
             self.drain.set(Drain::Begun);
@@ -226,7 +220,12 @@ impl Fetcher {
         Ok(Some(sent))
     }
 
-    fn build_request(&self, shard: &Shard, now: Duration) -> FetchRequest {
+    fn build_request(
+        &self,
+        shard: &Shard,
+        now: Duration,
+        reauthentication_due: Option<Duration>,
+    ) -> FetchRequest {
         let replica = ReplicaState {
             replica_id: shard.settings.node_id,
             replica_epoch: shard.broker_epoch,
@@ -250,7 +249,15 @@ impl Fetcher {
             memory_budget(shard),
             plan.is_pipelined(),
         );
-        plan.request(replica, &shard.settings.replication, &size, now, describe)
+        let settings = &shard.settings.replication;
+        plan.request(
+            replica,
+            settings,
+            &size,
+            now,
+            reauthentication_due,
+            describe,
+        )
     }
 
     /// Decides which partitions go into the next request. Returns `None` if there are none.
