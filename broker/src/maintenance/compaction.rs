@@ -4,6 +4,7 @@
 //! One scan of the topics queues all logs that are due. They are cleaned one at a time, the dirtiest first. If a round fails on a
 //! corrupt segment, the error is logged and the log is uncleanable until it is reopened or the segment is replaced.
 
+use std::cell::Cell;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,6 +22,7 @@ use storage::compaction::plan::{Cleanable, Lags};
 use storage::log::is_full;
 
 use crate::maintenance::cleaner::{Cleaner, FreeThread};
+use crate::maintenance::compaction_space::RoundSpace;
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
 use crate::partition::activities::ReplicaActivity;
@@ -29,8 +31,7 @@ use crate::shard::Shard;
 
 /// The keys of all rounds take at most this fraction of the memory limit, so that they alone cause no memory pressure.
 const KEYS_ONE_IN: usize = 4;
-/// A round that lacked space is repeated when the free space has grown by this fraction, or after the interval.
-const MORE_SPACE_ONE_IN: u64 = 4;
+/// A round that lacked space is repeated after this time, even if the free space has not grown.
 const SPACE_RETRY_INTERVAL: Duration = Duration::from_secs(900);
 const CANCELLATION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -69,10 +70,10 @@ impl Failed {
         }
     }
 
-    fn for_space(partition: &Rc<Partition>, error: &CleanError, free_bytes: u64) -> Self {
-        let more_bytes = free_bytes.saturating_add(free_bytes / MORE_SPACE_ONE_IN);
+    fn for_space(partition: &Rc<Partition>, error: &CleanError, space: RoundSpace) -> Self {
+        let retry_time = clock::monotonic() + SPACE_RETRY_INTERVAL;
         Self {
-            retry_from: Some((more_bytes, clock::monotonic() + SPACE_RETRY_INTERVAL)),
+            retry_from: Some((space.retry_bytes(), retry_time)),
             ..Self::of(partition, error)
         }
     }
@@ -127,15 +128,14 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             continue;
         };
         has_run = true;
-        let free_bytes = due.partition.log().store().free_bytes();
         let next = compact(shard, thread, &due).await;
         shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
             Next::Continue => {}
             Next::BackOff => continues = false,
             // A smaller log may still fit, and free space for this one.
-            Next::WaitForSpace(error) => {
-                uncleanable.insert(id, Failed::for_space(&due.partition, &error, free_bytes));
+            Next::WaitForSpace(error, space) => {
+                uncleanable.insert(id, Failed::for_space(&due.partition, &error, space));
                 continues = false;
             }
             Next::Uncleanable(error) => {
@@ -221,7 +221,7 @@ enum Next {
     /// The round ran out of file descriptors or memory.
     BackOff,
     /// Every further round would take the disk below its reserve and fail again.
-    WaitForSpace(CleanError),
+    WaitForSpace(CleanError, RoundSpace),
     /// The replica is uncleanable until it is reopened.
     Uncleanable(CleanError),
 }
@@ -231,7 +231,8 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
     let truncations = log.truncations_count();
-    let round = Box::pin(round(shard, thread, due));
+    let space = Cell::new(RoundSpace::at_start(log.store().free_bytes()));
+    let round = Box::pin(round(shard, thread, due, &space));
     let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
@@ -256,7 +257,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
         Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(CleanError::Io(error)) if is_full(&error) => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried when the disk has more space: {error}");
-            Next::WaitForSpace(CleanError::Io(error))
+            Next::WaitForSpace(CleanError::Io(error), space.get())
         }
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
@@ -272,7 +273,12 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
     }
 }
 
-async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round, CleanError> {
+async fn round(
+    shard: &Rc<Shard>,
+    thread: FreeThread,
+    due: &Due,
+    space: &Cell<RoundSpace>,
+) -> Result<Round, CleanError> {
     let log = due.partition.log();
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
@@ -311,6 +317,7 @@ async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round
     let rate = job.rate.clone();
     let set_rate = |current: &Settings| rate.set(current.cleaner.bytes_per_second);
     let is_cancelled = Arc::clone(&job.is_cancelled);
+    let output_bytes = Arc::clone(&job.output_bytes);
     let (abandon, abandoned) = async_channel::bounded(1);
     let watching = async {
         loop {
@@ -323,9 +330,12 @@ async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round
     };
     let running = futures_lite::future::or(thread.run(job, abandoned, swap), watching);
     let cleaned = shard.applying_settings(set_rate, running).await;
+    if shard.disks.is_offline(log) {
+        return cleaned; // Its disk may hang. The next startup removes the unfinished files.
+    }
+    let output_bytes = output_bytes.load(Ordering::Relaxed);
+    space.update(|space| space.at_end(log.store().free_bytes(), output_bytes, settings.threads));
     match &cleaned {
-        // Its disk may hang. The next startup removes the unfinished files.
-        _ if shard.disks.is_offline(log) => {}
         Ok(round) => log.note_cleaned(round).await?,
         Err(_) => log.discard_cleaned().await?,
     }

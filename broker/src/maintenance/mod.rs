@@ -4,6 +4,7 @@
 pub(crate) mod background;
 pub(crate) mod cleaner;
 pub(crate) mod compaction;
+mod compaction_space;
 pub(crate) mod high_watermarks;
 pub(crate) mod producer_expiration;
 pub(crate) mod reopen;

@@ -14,6 +14,7 @@ from harness.small_disks import RESERVE, SETTINGS, free_bytes, leave_free, small
 from harness.topologies import MIN_ISR_2
 
 LONG = pytest.mark.long
+UNCLEANABLE = "kafka_log_logcleanermanager_uncleanable_partitions_count"
 
 
 @pytest.mark.parametrize(
@@ -119,20 +120,40 @@ def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(clu
     assert "would be under" in millrace("cluster", "status", "-b", leader.address, "--can-stop", 2, status=3).stdout
 
 
-def test_a_round_of_compaction_that_does_not_fit_waits_for_space(cluster):
+def start_with_distinct_keys(cluster):
+    """Compacting the first segment of the topic `t` takes 24 MiB."""
     [node] = start(cluster, 1)
     cluster.admin.create_topic("t", configs={"segment.bytes": 24 * MIB})
     with node.connect() as connection:
         for key in range(50):
             assert not error_codes(connection.produce("t", 0, record_batch([bytes(512 * KIB)], [b"%d" % key])))
     node.restart()
+    return node
+
+
+def test_a_round_of_compaction_that_does_not_fit_waits_for_space(cluster):
+    node = start_with_distinct_keys(cluster)
     leave_free(node, RESERVE)
     cluster.admin.alter_topic("t", {"cleanup.policy": "compact"})
-    uncleanable = "kafka_log_logcleanermanager_uncleanable_partitions_count"
-    wait_until(lambda: node.metric(uncleanable) == 1, "the log is uncleanable")
+    wait_until(lambda: node.metric(UNCLEANABLE) == 1, "the log is uncleanable")
     node.data.with_name("filler").unlink()
     wait_until(lambda: node.log_lines(" compacted "), "the round completes")
     assert len(node.log_lines("compaction failed")) == 1
+
+
+@pytest.mark.parametrize("left_bytes", [0, pytest.param(RESERVE // 4, marks=LONG)])
+def test_compaction_resumes_after_another_process_has_filled_the_disk_during_a_round(cluster, left_bytes):
+    node = start_with_distinct_keys(cluster)
+    rate = "log.cleaner.io.max.bytes.per.second"
+    cluster.admin.alter_brokers({rate: 6 * MIB})
+    cluster.admin.alter_topic("t", {"cleanup.policy": "compact"})
+    wait_until(lambda: list(node.data.glob("t-0/*.cleaned")), "the round writes a segment")
+    leave_free(node, left_bytes)
+    wait_until(lambda: node.metric(UNCLEANABLE) == 1, "the log is uncleanable")
+    assert not node.log_lines(" compacted ")
+    cluster.admin.alter_brokers({rate: 1000 * MIB})
+    node.data.with_name("filler").unlink()
+    wait_until(lambda: node.log_lines(" compacted "), "the round completes")
 
 
 @LONG

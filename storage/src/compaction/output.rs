@@ -4,6 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use protocol::records::BatchHeader;
 use protocol::types::Uuid;
@@ -91,6 +92,7 @@ impl<'a> Output<'a> {
         base_offset: i64,
     ) -> io::Result<Self> {
         let path = directory::cleaned(&directory::segment_path(&job.dir.path, base_offset));
+        job.output_bytes.store(0, Ordering::Relaxed);
         Ok(Self {
             file: job.dir.create_file(ring, &path, true).await?,
             ring,
@@ -179,6 +181,7 @@ impl<'a> Output<'a> {
         };
         self.writing = Some(tasks::start(self.ring, write).await);
         self.written += bytes as u64;
+        self.job.output_bytes.store(self.written, Ordering::Relaxed);
         self.pending.drain(..bytes);
         Ok(())
     }

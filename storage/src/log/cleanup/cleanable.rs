@@ -111,6 +111,7 @@ impl Log {
             decompressed_bytes_max: self.config.get().decompressed_bytes_max,
             rate: SharedRate::new(limits.bytes_per_second),
             is_cancelled: Arc::default(),
+            output_bytes: Arc::default(),
             rounds_running: Default::default(),
         })
     }
