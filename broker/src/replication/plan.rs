@@ -314,7 +314,7 @@ impl Plan {
 
     /// How long the next request may wait at the leader: not beyond `deadline`, nor beyond the time when a paused
     /// partition is due, unless a further request can end the wait.
-    fn wait_max(
+    pub(super) fn wait_max(
         &self,
         configured: Duration,
         now: Duration,
@@ -347,15 +347,13 @@ impl Plan {
         self.to_send = self.fetchable().collect();
     }
 
-    /// Builds the next request. A replica for which `describe` returns `None` is left out. The leader responds
-    /// by `deadline`.
+    /// Builds the next request. A replica for which `describe` returns `None` is left out.
     pub(super) fn request(
         &mut self,
         replica: ReplicaState,
         settings: &ReplicationSettings,
         size: &FetchSize,
-        now: Duration,
-        deadline: Option<Duration>,
+        wait_max: Duration,
         describe: impl Fn(PartitionId, Option<Position>) -> Option<Listed>,
     ) -> FetchRequest {
         self.check_invariants();
@@ -364,7 +362,6 @@ impl Plan {
         if std::mem::take(&mut self.has_resumed) || self.session_epoch == EPOCH_INITIAL {
             self.sort_by_last_progress(&mut ids);
         }
-        let wait_max = self.wait_max(settings.fetch_wait_max, now, deadline);
         let mut topics: Vec<FetchTopic> = Vec::new();
         for id in ids {
             let Some(partition) = self.list(id, size, &describe) else {
@@ -558,8 +555,7 @@ pub(super) mod tests {
                 ReplicaState::default(),
                 &settings,
                 &size,
-                Duration::ZERO,
-                None,
+                plan.wait_max(settings.fetch_wait_max, Duration::ZERO, None),
                 describe,
             );
             let sent = [
@@ -594,8 +590,7 @@ pub(super) mod tests {
             ReplicaState::default(),
             &settings(),
             &size,
-            Duration::ZERO,
-            None,
+            settings().fetch_wait_max,
             describe,
         )
     }

@@ -250,14 +250,8 @@ impl Fetcher {
             plan.is_pipelined(),
         );
         let settings = &shard.settings.replication;
-        plan.request(
-            replica,
-            settings,
-            &size,
-            now,
-            reauthentication_due,
-            describe,
-        )
+        let wait_max = plan.wait_max(settings.fetch_wait_max, now, reauthentication_due);
+        plan.request(replica, settings, &size, wait_max, describe)
     }
 
     /// Decides which partitions go into the next request. Returns `None` if there are none.
