@@ -33,6 +33,8 @@ pub struct DiskAccount {
     unwritten_bytes: AtomicU64,
     /// The sum of the reservations. It does not stop appends, because a replica is copied by appending to it.
     reserved_bytes: AtomicU64,
+    /// All that compaction has written to segments since the start.
+    compaction_output_bytes: AtomicU64,
 }
 
 /// Space that no other reservation gets until this one is dropped.
@@ -105,6 +107,14 @@ impl DiskAccount {
 
     pub(crate) fn allows_compaction(&self, free_bytes: u64) -> bool {
         self.after_writes(free_bytes) >= self.reserve_bytes / 2
+    }
+
+    pub(crate) fn add_compaction_output(&self, bytes: u64) {
+        self.compaction_output_bytes.fetch_add(bytes, Relaxed);
+    }
+
+    pub(crate) fn compaction_output_bytes(&self) -> u64 {
+        self.compaction_output_bytes.load(Relaxed)
     }
 
     fn after_writes(&self, free_bytes: u64) -> u64 {

@@ -4,7 +4,6 @@
 //! One scan of the topics queues all logs that are due. They are cleaned one at a time, the dirtiest first. If a round fails on a
 //! corrupt segment, the error is logged and the log is uncleanable until it is reopened or the segment is replaced.
 
-use std::cell::Cell;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,7 +21,7 @@ use storage::compaction::plan::{Cleanable, Lags};
 use storage::log::is_full;
 
 use crate::maintenance::cleaner::{Cleaner, FreeThread};
-use crate::maintenance::compaction_space::RoundSpace;
+use crate::maintenance::compaction_space::{Space, retry_bytes};
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
 use crate::partition::activities::ReplicaActivity;
@@ -70,10 +69,10 @@ impl Failed {
         }
     }
 
-    fn for_space(partition: &Rc<Partition>, error: &CleanError, space: RoundSpace) -> Self {
-        let retry_time = clock::monotonic() + SPACE_RETRY_INTERVAL;
+    fn for_space(partition: &Rc<Partition>, error: &CleanError, before: Space) -> Self {
+        let more_bytes = retry_bytes(before, measure_space(partition));
         Self {
-            retry_from: Some((space.retry_bytes(), retry_time)),
+            retry_from: Some((more_bytes, clock::monotonic() + SPACE_RETRY_INTERVAL)),
             ..Self::of(partition, error)
         }
     }
@@ -84,6 +83,14 @@ impl Failed {
         !self.retry_from.is_some_and(is_retry_due)
             && Rc::as_ptr(open) == self.partition.as_ptr()
             && (!self.was_corrupt || open.log().is_corrupt())
+    }
+}
+
+fn measure_space(partition: &Partition) -> Space {
+    let store = partition.log().store();
+    Space {
+        free_bytes: store.free_bytes(),
+        output_bytes: store.compaction_output_bytes(),
     }
 }
 
@@ -128,13 +135,14 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             continue;
         };
         has_run = true;
+        let space = measure_space(&due.partition);
         let next = compact(shard, thread, &due).await;
         shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
             Next::Continue => {}
             Next::BackOff => continues = false,
             // A smaller log may still fit, and free space for this one.
-            Next::WaitForSpace(error, space) => {
+            Next::WaitForSpace(error) => {
                 uncleanable.insert(id, Failed::for_space(&due.partition, &error, space));
                 continues = false;
             }
@@ -221,7 +229,7 @@ enum Next {
     /// The round ran out of file descriptors or memory.
     BackOff,
     /// Every further round would take the disk below its reserve and fail again.
-    WaitForSpace(CleanError, RoundSpace),
+    WaitForSpace(CleanError),
     /// The replica is uncleanable until it is reopened.
     Uncleanable(CleanError),
 }
@@ -231,8 +239,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
     let truncations = log.truncations_count();
-    let space = Cell::new(RoundSpace::at_start(log.store().free_bytes()));
-    let round = Box::pin(round(shard, thread, due, &space));
+    let round = Box::pin(round(shard, thread, due));
     let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
@@ -257,7 +264,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
         Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(CleanError::Io(error)) if is_full(&error) => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried when the disk has more space: {error}");
-            Next::WaitForSpace(CleanError::Io(error), space.get())
+            Next::WaitForSpace(CleanError::Io(error))
         }
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
@@ -273,12 +280,7 @@ async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
     }
 }
 
-async fn round(
-    shard: &Rc<Shard>,
-    thread: FreeThread,
-    due: &Due,
-    space: &Cell<RoundSpace>,
-) -> Result<Round, CleanError> {
+async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round, CleanError> {
     let log = due.partition.log();
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
@@ -317,7 +319,6 @@ async fn round(
     let rate = job.rate.clone();
     let set_rate = |current: &Settings| rate.set(current.cleaner.bytes_per_second);
     let is_cancelled = Arc::clone(&job.is_cancelled);
-    let output_bytes = Arc::clone(&job.output_bytes);
     let (abandon, abandoned) = async_channel::bounded(1);
     let watching = async {
         loop {
@@ -330,12 +331,9 @@ async fn round(
     };
     let running = futures_lite::future::or(thread.run(job, abandoned, swap), watching);
     let cleaned = shard.applying_settings(set_rate, running).await;
-    if shard.disks.is_offline(log) {
-        return cleaned; // Its disk may hang. The next startup removes the unfinished files.
-    }
-    let output_bytes = output_bytes.load(Ordering::Relaxed);
-    space.update(|space| space.at_end(log.store().free_bytes(), output_bytes, settings.threads));
     match &cleaned {
+        // Its disk may hang. The next startup removes the unfinished files.
+        _ if shard.disks.is_offline(log) => {}
         Ok(round) => log.note_cleaned(round).await?,
         Err(_) => log.discard_cleaned().await?,
     }

@@ -1,6 +1,7 @@
 """No writer takes a disk's reserve, and an operator frees a full disk without a restart."""
 
 import contextlib
+import time
 
 import pytest
 
@@ -120,13 +121,17 @@ def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(clu
     assert "would be under" in millrace("cluster", "status", "-b", leader.address, "--can-stop", 2, status=3).stdout
 
 
+def write_distinct_keys(node, keys):
+    with node.connect() as connection:
+        for key in keys:
+            assert not error_codes(connection.produce("t", 0, record_batch([bytes(512 * KIB)], [b"%d" % key])))
+
+
 def start_with_distinct_keys(cluster):
     """Compacting the first segment of the topic `t` takes 24 MiB."""
     [node] = start(cluster, 1)
     cluster.admin.create_topic("t", configs={"segment.bytes": 24 * MIB})
-    with node.connect() as connection:
-        for key in range(50):
-            assert not error_codes(connection.produce("t", 0, record_batch([bytes(512 * KIB)], [b"%d" % key])))
+    write_distinct_keys(node, range(50))
     node.restart()
     return node
 
@@ -138,6 +143,23 @@ def test_a_round_of_compaction_that_does_not_fit_waits_for_space(cluster):
     wait_until(lambda: node.metric(UNCLEANABLE) == 1, "the log is uncleanable")
     node.data.with_name("filler").unlink()
     wait_until(lambda: node.log_lines(" compacted "), "the round completes")
+    assert len(node.log_lines("compaction failed")) == 1
+
+
+@LONG
+def test_the_deletion_of_its_replaced_segments_does_not_repeat_a_round_that_does_not_fit(cluster):
+    node = start_with_distinct_keys(cluster)
+    cluster.admin.alter_topic("t", {"segment.bytes": 60 * MIB, "file.delete.delay.ms": 3000})
+    write_distinct_keys(node, range(50, 175))
+    node.restart()
+    first_segment = min(node.data.glob("t-0/*.log"))
+    inode = first_segment.stat().st_ino
+    leave_free(node, RESERVE + 26 * MIB)
+    cluster.admin.alter_topic("t", {"cleanup.policy": "compact"})
+    wait_until(lambda: node.metric(UNCLEANABLE) == 1, "the second segment does not fit")
+    assert first_segment.stat().st_ino != inode, "the first segment was not replaced"
+    wait_until(lambda: free_bytes(node) > RESERVE + 20 * MIB, "the space of the replaced segment is free")
+    time.sleep(6 * SETTINGS["log.cleaner.backoff.ms"] / 1000)
     assert len(node.log_lines("compaction failed")) == 1
 
 

@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use foldhash::HashMap;
 use protocol::records::{
@@ -57,8 +57,6 @@ pub struct CleanJob {
     pub rounds_running: Arc<AtomicUsize>,
     /// The log's owner sets it to end the round after the current batch.
     pub is_cancelled: Arc<AtomicBool>,
-    /// The bytes of the round's newest segment that have been handed to the disk.
-    pub output_bytes: Arc<AtomicU64>,
 }
 
 impl CleanJob {

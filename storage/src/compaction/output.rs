@@ -4,7 +4,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use protocol::records::BatchHeader;
 use protocol::types::Uuid;
@@ -33,8 +32,9 @@ pub(crate) struct OutputDir {
     pub(crate) path: PathBuf,
     pub(crate) topic_id: Uuid,
     pub(crate) locks: DirectoryLocks,
-    /// `None` for a log that may use the whole reserve.
-    pub(crate) account: Option<Arc<DiskAccount>>,
+    pub(crate) account: Arc<DiskAccount>,
+    /// Whether the log may use the whole reserve.
+    pub(crate) uses_reserve: bool,
 }
 
 impl OutputDir {
@@ -48,8 +48,10 @@ impl OutputDir {
     }
 
     fn check_space(&self, ring: &Ring) -> io::Result<()> {
-        match self.account.as_ref().zip(ring.free_bytes(&self.path)) {
-            Some((account, free_bytes)) if !account.allows_compaction(free_bytes) => {
+        match ring.free_bytes(&self.path) {
+            Some(free_bytes)
+                if !self.uses_reserve && !self.account.allows_compaction(free_bytes) =>
+            {
                 Err(io::ErrorKind::StorageFull.into())
             }
             Some(_) | None => Ok(()),
@@ -92,7 +94,6 @@ impl<'a> Output<'a> {
         base_offset: i64,
     ) -> io::Result<Self> {
         let path = directory::cleaned(&directory::segment_path(&job.dir.path, base_offset));
-        job.output_bytes.store(0, Ordering::Relaxed);
         Ok(Self {
             file: job.dir.create_file(ring, &path, true).await?,
             ring,
@@ -181,7 +182,7 @@ impl<'a> Output<'a> {
         };
         self.writing = Some(tasks::start(self.ring, write).await);
         self.written += bytes as u64;
-        self.job.output_bytes.store(self.written, Ordering::Relaxed);
+        self.job.dir.account.add_compaction_output(padded as u64);
         self.pending.drain(..bytes);
         Ok(())
     }

@@ -43,6 +43,11 @@ impl Store {
         self.ring.free_bytes(self.data_dir()).unwrap_or(u64::MAX)
     }
 
+    /// All that compaction has written to segments of this directory since the start, for any shard.
+    pub fn compaction_output_bytes(&self) -> u64 {
+        self.options.account.compaction_output_bytes()
+    }
+
     #[cold]
     pub(super) fn measure_space(&self) {
         let (account, share) = (&self.options.account, &self.account_share);

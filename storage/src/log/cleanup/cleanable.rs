@@ -91,8 +91,8 @@ impl Log {
             dir: OutputDir {
                 path: self.dir.path.clone(),
                 topic_id: self.id.topic_id,
-                account: (!self.config.get().uses_reserve)
-                    .then(|| Arc::clone(&self.store.options.account)),
+                account: Arc::clone(&self.store.options.account),
+                uses_reserve: self.config.get().uses_reserve,
                 locks: self.store.options.directory_locks.clone(),
             },
             aborted: aborted.await?,
@@ -111,7 +111,6 @@ impl Log {
             decompressed_bytes_max: self.config.get().decompressed_bytes_max,
             rate: SharedRate::new(limits.bytes_per_second),
             is_cancelled: Arc::default(),
-            output_bytes: Arc::default(),
             rounds_running: Default::default(),
         })
     }
