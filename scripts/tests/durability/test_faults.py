@@ -3,7 +3,7 @@
 import pytest
 
 from harness import run
-from harness.cargo import run_rust_tests
+from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
 
 
 def test_no_record_is_lost_without_an_error(script):
@@ -14,6 +14,7 @@ def test_a_broker_does_not_hang(script):
     script("test-hang", "--rounds", 25, "--seconds", 30)
 
 
+@pytest.mark.timeout(BUILD_AND_RUN_SECONDS)
 def test_a_full_disk_and_one_without_direct_io():
     for options, file_system in (["--mount"], "ramfs"), (["--map-root-user", "--mount"], "tmpfs"):
         probe = run("unshare", *options, "mount", "-t", file_system, "probe", "/mnt", status=None)

@@ -20,6 +20,7 @@ def test_the_checkers_of_histories_and_deliveries():
     run("go", "test", "./history", "./deliveries", directory=paths.SCRIPTS / "clients/go")
 
 
+@pytest.mark.timeout(BUILD_AND_RUN_SECONDS)
 def test_kafkas_classes_reach_our_state_from_our_metadata_records(directory):
     """In 1,000 random histories of brokers and partitions, with their snapshots. Neither side is started."""
     records = directory / "records"
@@ -33,5 +34,6 @@ def test_kafkas_classes_reach_our_state_from_our_metadata_records(directory):
 
 @pytest.mark.long
 @pytest.mark.alone
+@pytest.mark.timeout(BUILD_AND_RUN_SECONDS)
 def test_hostile_requests_to_a_secured_node():
     run_rust_tests("--test", "hostile", environment={"HOSTILE_SECURED": "1"})
