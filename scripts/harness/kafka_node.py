@@ -1,13 +1,13 @@
 """A node of Apache Kafka, which Millrace is compared with or joins."""
 
 import signal
-import socket
 from typing import Self
 
 import releases
 from harness.admin import Admin
 from harness.node import BROKER, Node
 from harness.waiting import TIMEOUT, wait_until
+from listening import has_bound_all
 
 JVM_STATUS_AFTER_SIGTERM = 128 + signal.SIGTERM
 # A voter waits for the others, and on a busy machine they take longer to start than the default of a minute.
@@ -34,10 +34,9 @@ class KafkaNode(Node):
 
     def wait_until_ready(self, timeout: float = 2 * TIMEOUT) -> None:
         def is_ready() -> bool:
-            if BROKER not in self.roles:
-                socket.create_connection((self.host, self.controller_port)).close()
-                return True
-            return self.id in Admin([self]).broker_ids()
+            if BROKER in self.roles and self.id not in Admin([self]).broker_ids():
+                return False
+            return has_bound_all(self.pid, str(self.settings["listeners"]))
 
         wait_until(is_ready, f"{self.name} is ready", timeout, retry_on=(OSError,))
 

@@ -13,6 +13,7 @@ import time
 import paths
 import releases
 import wire
+from listening import has_bound_all
 from node_check import CheckedProcess
 
 # How Apache Kafka's own scripts start a broker.
@@ -40,6 +41,8 @@ class Broker(CheckedProcess):
         self.spawn()
         try:
             wire.wait_for_metadata(self.port, seconds or (60 if self.kind == "kafka" else 20), self.alive)
+            if self.kind == "kafka":
+                self._wait_for_listeners()
         except (RuntimeError, TimeoutError) as failure:
             raise type(failure)(f"{self.kind}: {failure}\n{self.log_tail()}") from None
         return self
@@ -54,6 +57,15 @@ class Broker(CheckedProcess):
             if time.monotonic() > deadline:
                 raise TimeoutError(f"{self.kind}: files of deleted topics are there after {seconds} s")
             time.sleep(0.1)
+
+    def _wait_for_listeners(self, seconds: float = 60) -> None:
+        deadline = time.monotonic() + seconds
+        while not has_bound_all(self.pid, self._kafka_settings()["listeners"]):
+            if not self.alive():
+                raise RuntimeError("the broker exited before it had bound all listeners")
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"a listener is not bound after {seconds} s")
+            time.sleep(0.05)
 
     def _millrace_command(self):
         if not paths.MILLRACE.exists():
