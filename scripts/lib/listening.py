@@ -1,5 +1,6 @@
-"""Tells whether a process listens on its ports. It opens no connection, which a broker would count or log."""
+"""Tells which ports are bound, without opening a connection that a server would count or log."""
 
+import contextlib
 from pathlib import Path
 
 # The state TCP_LISTEN, as the kernel prints it.
@@ -9,15 +10,16 @@ LISTEN = "0A"
 def has_bound_all(pid: int, listeners: str) -> bool:
     """`listeners` is the value of that setting. Apache Kafka binds them one after another, and serves each at once."""
     configured = {int(listener.rpartition(":")[2]) for listener in listeners.split(",")}
-    return configured <= _listening_ports(pid)
+    return configured <= listening_ports(pid)
 
 
-def _listening_ports(pid: int) -> set[int]:
-    """In the network namespace of that process, for IPv4 and IPv6."""
+def listening_ports(pid: int) -> set[int]:
+    """The ports of all processes in the network namespace of this one, for IPv4 and IPv6."""
     ports = set()
-    for table in Path(f"/proc/{pid}/net").glob("tcp*"):
-        for row in table.read_text().splitlines()[1:]:
-            _, local_address, _, state, *_ = row.split()
-            if state == LISTEN:
-                ports.add(int(local_address.rpartition(":")[2], 16))
+    with contextlib.suppress(OSError):  # it has just exited, which the caller reports with its log
+        for table in Path(f"/proc/{pid}/net").glob("tcp*"):
+            for row in table.read_text().splitlines()[1:]:
+                _, local_address, _, state, *_ = row.split()
+                if state == LISTEN:
+                    ports.add(int(local_address.rpartition(":")[2], 16))
     return ports

@@ -10,6 +10,7 @@ import urllib.request
 
 import paths
 from broker import Broker, fresh_directory
+from listening import listening_ports
 from node_check import Expectations, check_after_block
 from process import Process
 from skips import Skipped, exit_with_counts
@@ -26,7 +27,7 @@ FAILURES = (AssertionError, TimeoutError, RuntimeError, OSError, subprocess.Subp
 
 class JvmServer(Process):
     """`arguments` are the main class, or `-jar` and the archive, and what the program takes. Its REST interface is on `port`; it is ready
-    when the address `ready` answers."""
+    when the address `ready` answers and `port`, which can be another one, is bound."""
 
     def __init__(self, name, directory, arguments, port=None, ready=None, java="java", class_path=paths.JARS):
         super().__init__(name, directory / f"{name}.log")
@@ -49,7 +50,7 @@ class JvmServer(Process):
     def is_ready(self):
         try:
             ask("GET", self.ready)
-            return True
+            return self.port in listening_ports(self.pid)
         except OSError:
             return False
 

@@ -23,6 +23,7 @@ from playwright.sync_api import expect
 import paths
 from harness import TIMEOUT, KafkaNode, http_client, millrace, run, wait_until
 from harness.connection import HOST
+from listening import listening_ports
 from process import Process
 from tests.console.console_page import cells, check_layouts, open_console, shows, submit, visit
 
@@ -81,7 +82,8 @@ class Registry(Process):
 
     def is_ready(self):
         assert self.alive(), self.log_tail()
-        return http_client.request(f"{HOST}:{self._management_port}", "/health/ready").status == 200
+        health = http_client.request(f"{HOST}:{self._management_port}", "/health/ready")
+        return health.status == 200 and self._port in listening_ports(self.pid)
 
 
 @pytest.fixture
