@@ -184,16 +184,15 @@ data:
     if [ ! -e $volume/logs/meta.properties ]; then
         options=()
         [ -z "${SASL_MECHANISM-}" ] || options+=("--add-scram-from=$SASL_MECHANISM=/etc/millrace/users")
-        if [ "$QUORUM" = dynamic ]; then
-            mapfile -t members <$config/discover-options
-            interruptibly millrace kubernetes discover "${members[@]}" >$config/decision
-            if [ "$(<$config/decision)" = create ]; then
-                echo "Creating the cluster $CLUSTER_ID."
-                options+=(--standalone)
-            else
-                echo "Joining the cluster $CLUSTER_ID."
-                options+=(--no-initial-controllers)
-            fi
+        mapfile -t members <$config/discover-options
+        [ "$QUORUM" = dynamic ] || members+=(--static-quorum)
+        interruptibly millrace kubernetes discover "${members[@]}" >$config/decision
+        if [ "$(<$config/decision)" = create ]; then
+            echo "Creating the cluster $CLUSTER_ID."
+            [ "$QUORUM" = static ] || options+=(--standalone)
+        else
+            echo "Joining the cluster $CLUSTER_ID."
+            [ "$QUORUM" = static ] || options+=(--no-initial-controllers)
         fi
         millrace storage format "${options[@]}"
     fi
@@ -248,7 +247,7 @@ spec:
         app.kubernetes.io/instance: millrace
         app.kubernetes.io/name: millrace
       annotations:
-        checksum/config: 760d2937dde4d9469e2733395cb855a5edd50ed3ff8699c629b165c93f9d53d4
+        checksum/config: 2bc1c0bc482475ac7b9ae6ed39c71137e9d08d9a5052fa71550f1ee0b20749d3
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"
     spec:

@@ -222,6 +222,38 @@ def test_no_record_is_lost_by_a_power_cut_or_lost_volumes(release):
     check_init_container_refuses(release)
 
 
+def change_volumes(release, pods, commands):
+    """Runs the commands in the volumes, while the nodes of these pods are stopped."""
+    for pod in pods:
+        release.execute(pod, "touch", MAINTENANCE_FILE)
+    before = release.uids()
+    release.kill(*pods)
+    for pod in pods:
+        wait_until(lambda pod=pod: release.uids().get(pod, before[pod]) != before[pod], f"{pod} is new", backoff=1)
+        release.wait_for_log(pod, "Not starting the node")
+    for pod in pods:
+        release.execute(pod, "sh", "-c", f"cd {Path(MAINTENANCE_FILE).parent} && {commands} && rm {MAINTENANCE_FILE}")
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("is_static", [False, True], ids=["dynamic", "static"])
+def test_two_empty_pods_create_no_cluster_beside_an_intact_one(release, is_static):
+    release.install({"controllers": {"staticQuorum": is_static}})
+    release.admin("topic create orders")
+    release.execute(FIRST, "millrace", "produce", "orders", data="before\n")
+    empty = (FIRST, SECOND)
+    change_volumes(release, empty, "mv logs disk")
+    for pod in empty:
+        release.wait_for_log(pod, "waiting for 2 controllers to run" if is_static else "has not joined its cluster yet")
+    for pod in empty:
+        release.execute(pod, "sh", "-c", "! echo lost | timeout 10 millrace produce orders")
+        assert "Kafka Server started" not in release.log(pod)
+    change_volumes(release, empty, "rm -rf logs && mv disk logs")
+    release.wait_until_ready()
+    release.wait_for_members(3)
+    assert release.admin("consume orders --until end") == "before\n"
+
+
 def apply_manifest(release, file, replicas=3):
     """Makes the changes that the manual asks for, and fits the pods into this machine."""
     objects = parse(file.read_text())

@@ -16,16 +16,15 @@ while [ -e $volume/maintenance ]; do interruptibly sleep 1; done
 if [ ! -e $volume/logs/meta.properties ]; then
     options=()
     [ -z "${SASL_MECHANISM-}" ] || options+=("--add-scram-from=$SASL_MECHANISM=/etc/millrace/users")
-    if [ "$QUORUM" = dynamic ]; then
-        mapfile -t members <$config/discover-options
-        interruptibly millrace kubernetes discover "${members[@]}" >$config/decision
-        if [ "$(<$config/decision)" = create ]; then
-            echo "Creating the cluster $CLUSTER_ID."
-            options+=(--standalone)
-        else
-            echo "Joining the cluster $CLUSTER_ID."
-            options+=(--no-initial-controllers)
-        fi
+    mapfile -t members <$config/discover-options
+    [ "$QUORUM" = dynamic ] || members+=(--static-quorum)
+    interruptibly millrace kubernetes discover "${members[@]}" >$config/decision
+    if [ "$(<$config/decision)" = create ]; then
+        echo "Creating the cluster $CLUSTER_ID."
+        [ "$QUORUM" = static ] || options+=(--standalone)
+    else
+        echo "Joining the cluster $CLUSTER_ID."
+        [ "$QUORUM" = static ] || options+=(--no-initial-controllers)
     fi
     millrace storage format "${options[@]}"
 fi

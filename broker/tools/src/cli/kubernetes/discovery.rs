@@ -5,6 +5,8 @@
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -17,6 +19,8 @@ use crate::cli::print_error;
 
 /// The response is the node's address, because a stale DNS record may lead to another node.
 const UNFORMATTED_PATH: &str = "/unformatted";
+/// Follows the address while the node announces a new static quorum.
+const ANNOUNCEMENT: &str = " creates the cluster";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// An unchanged reason for waiting is printed again after this many attempts.
 const ATTEMPTS_PER_REMINDER: u64 = 120;
@@ -32,10 +36,14 @@ pub(super) fn discover(members: &Members) -> anyhow::Result<Decision> {
     let (_, port) = address(&members.address)?;
     let listener = listen(port)?;
     let own_address = members.address.clone();
+    let is_announcing = Arc::new(AtomicBool::new(false));
+    let announces = Arc::clone(&is_announcing);
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
+            let announcement = announces.load(Ordering::Relaxed).then_some(ANNOUNCEMENT);
+            let state = [&own_address, announcement.unwrap_or_default()].concat();
             // A client whose request fails repeats it.
-            drop(respond(&stream, &own_address));
+            drop(respond(&stream, &state));
         }
     });
     let agent = http_agent(REQUEST_TIMEOUT);
@@ -43,7 +51,12 @@ pub(super) fn discover(members: &Members) -> anyhow::Result<Decision> {
     let mut attempts = 0_u64;
     loop {
         let reason = match decide(members, |peer| state_of(&agent, peer)) {
+            Ok(Decision::Announce) => {
+                is_announcing.store(true, Ordering::Relaxed);
+                String::from("so are all others; waiting for the other controllers to start")
+            }
             Ok(decision) => return Ok(decision),
+            Err(_) if is_announcing.load(Ordering::Relaxed) => printed.clone(),
             Err(reason) => reason,
         };
         if reason != printed || attempts.is_multiple_of(ATTEMPTS_PER_REMINDER) {
@@ -77,12 +90,15 @@ fn state_of(agent: &Agent, peer: &str) -> PeerState {
     let response = agent.get(format!("http://{peer}{UNFORMATTED_PATH}")).call();
     match response.and_then(|response| response.into_body().read_to_string()) {
         Ok(body) if body.trim_end() == peer => PeerState::Unformatted,
+        Ok(body) if body.trim_end().strip_suffix(ANNOUNCEMENT) == Some(peer) => {
+            PeerState::Announcing
+        }
         Err(ureq::Error::StatusCode(404)) => PeerState::Running,
         Ok(_) | Err(_) => PeerState::Unreachable,
     }
 }
 
-fn respond(mut stream: &TcpStream, own_address: &str) -> io::Result<()> {
+fn respond(mut stream: &TcpStream, state: &str) -> io::Result<()> {
     stream.set_read_timeout(Some(READ_TIMEOUT))?;
     let mut lines = BufReader::new(stream.take(REQUEST_BYTES_MAX)).lines();
     let request_line = lines.next().transpose()?.unwrap_or_default();
@@ -93,7 +109,7 @@ fn respond(mut stream: &TcpStream, own_address: &str) -> io::Result<()> {
         }
     }
     let (status, body) = match request_line.split([' ', '?']).nth(1) {
-        Some(UNFORMATTED_PATH) => ("200 OK", own_address),
+        Some(UNFORMATTED_PATH) => ("200 OK", state),
         Some("/healthz" | "/safe-to-stop") => ("200 OK", "OK"),
         _ => (
             "503 Service Unavailable",
