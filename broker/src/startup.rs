@@ -100,7 +100,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         return Ok(());
     };
     monitor.set_joined(link.local_controller());
-    if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
+    if !data_dirs::is_same(&settings.data_dir, data_dirs::identity_directory(&settings)) {
         data_dirs::copy_identity(&settings.data_dir, &settings.metadata_dir)?;
     }
     warn_of_overridden_min_isr(&settings, link.metadata().initial_image());

@@ -37,7 +37,7 @@ class MixedCluster(Cluster):
         return node
 
     def configure(self, **options: Any) -> list[Node]:  # noqa: ANN401
-        """Kafka gets none of Millrace's settings, and a Millrace broker has to learn the cluster's id.
+        """Kafka gets none of Millrace's settings, and a Millrace broker has the cluster's id only in its directory.
 
         A dynamic quorum begins with the first controller as its only voter."""
         new = super().configure(**options)

@@ -26,6 +26,9 @@ from pausing import pause
 
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
+FILES_OF_USED_DIRECTORY = ("meta.properties", "format.version")
+# In a prefix. Settings may refer to it, unlike to a variable of the dynamic linker.
+VARIABLE_OF_SETTINGS = re.compile(r"(?!LD_)[A-Z_]+=")
 RSS_SAMPLE_SECONDS = 0.05
 # A prefix: writes beyond the file size limit fail instead of killing the process. The log goes through a pipe, which
 # has no limit.
@@ -68,8 +71,10 @@ class Node(CheckedProcess):
         self.listeners: dict[str, Listener] = {}
         # Before the command, such as ["env", "NAME=VALUE"].
         self.prefix: list[str] = []
-        # Of `kafka-storage format`. With None, Millrace starts unformatted.
+        # Of `kafka-storage format`. With None, a controller joins the other nodes that it names, if there are any.
         self.format_options: list[str] | None = None
+        # Whether Millrace's empty directories are formatted before each start.
+        self.is_formatted_at_start = True
         self.jvm_options: list[str] = []
         # What `connect` uses.
         self.tls: ssl.SSLContext | None = None
@@ -144,9 +149,27 @@ class Node(CheckedProcess):
     def format(self, *options: object) -> None:
         run(*self._storage_tool(), "format", "-t", CLUSTER_ID, "-c", self.write_settings(), *options)
 
-    def command(self) -> list[str]:
+    def format_empty_directories(self) -> None:
+        """As an operator does before a start. Invalid settings leave them unformatted, and the start reports those."""
         if self.format_options is not None and not self.is_formatted():
             self.format(*self.format_options)
+        log_dirs = self.settings.get("log.dirs") or self.settings["log.dir"]
+        paths_in_use = [*str(log_dirs).split(","), self.settings.get("metadata.log.dir")]
+        directories = [Path(str(path)) for path in paths_in_use if path]
+        used = [path for path in directories if any(os.path.exists(path / file) for file in FILES_OF_USED_DIRECTORY)]
+        # The earlier releases format themselves.
+        if used == directories or self.binary.is_relative_to(paths.OLD_RELEASE.parent):
+            return
+        command = [*self._storage_tool(), "format", "--ignore-formatted", "-c", self.write_settings()]
+        if not used and not self.settings.get("cluster.id"):
+            command += ["-t", CLUSTER_ID]
+        variables = dict(word.split("=", 1) for word in map(str, self.prefix) if VARIABLE_OF_SETTINGS.match(word))
+        if run(*command, status=None, environment=variables).returncode != 0:
+            run(*command, "--no-initial-controllers", status=None, environment=variables)
+
+    def command(self) -> list[str]:
+        if self.is_formatted_at_start:
+            self.format_empty_directories()
         return [*self.launcher(), str(self.binary), "start", self.write_settings()]
 
     def start(self) -> None:

@@ -37,7 +37,7 @@ def add_broker(cluster: Cluster, node_id: int, settings: Mapping[str, object] | 
 
 
 def add_standalone_node(cluster: Cluster, settings: Mapping[str, object] | None = None) -> Node:
-    """A combined node that formats itself as the only voter of a dynamic quorum."""
+    """A combined node that is formatted as the only voter of a dynamic quorum."""
     node = cluster.add(settings=settings)
     configure(cluster, {VOTERS: None, BOOTSTRAP_SERVERS: node.controller_address})
     return node

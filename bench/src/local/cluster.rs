@@ -12,6 +12,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::{clock, tasks};
 
 use super::affinity;
+use super::formatting::{LOG_DIRECTORY, format};
 use super::kafka::Kafka;
 use super::layout::{Layout, Placement};
 use super::settings::{self, HOST, Ports};
@@ -119,23 +120,26 @@ impl<'a> Cluster<'a> {
         let data = self.directory.join(format!("broker-{}", index + 1));
         let mut command = match self.kafka {
             Some(kafka) => kafka.command(settings, &data, self.layout.shards)?,
-            None => self.millrace_command(&settings, &data),
+            None => self.millrace_command(&settings, &data)?,
         };
         command.stdin(Stdio::null());
         command.stdout(log.try_clone()?).stderr(log);
         host::child::bind_to_this_process(&mut command).spawn()
     }
 
-    fn millrace_command(&self, settings: &Settings, data: &Path) -> Command {
+    fn millrace_command(&self, settings: &Settings, data: &Path) -> io::Result<Command> {
+        let mut storage_tool = Command::new(&self.site.binary);
+        storage_tool.arg("storage").env_clear();
+        format(storage_tool, settings.clone(), data)?;
         let mut command = Command::new(&self.site.binary);
         command.args(["start", "--shards", &self.layout.shards.to_string()]);
-        command.arg("--data").arg(data);
+        command.arg("--data").arg(data.join(LOG_DIRECTORY));
         for (name, value) in settings {
             command.arg("--override").arg(format!("{name}={value}"));
         }
         // KAFKA_* and MILLRACE_* variables are broker settings.
-        command.env_clear().current_dir(&self.directory);
-        command
+        command.env_clear().current_dir(data);
+        Ok(command)
     }
 
     /// Confines all threads of each broker to one core for each shard. Returns whether the generator

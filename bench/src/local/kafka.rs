@@ -7,6 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, anyhow};
 
+use super::formatting::{SETTINGS_FILE, format};
 use crate::workload::Settings;
 
 /// The collector's options of Kafka's start script, and twice its heap.
@@ -53,7 +54,6 @@ impl Kafka {
         data: &Path,
         cores: usize,
     ) -> io::Result<Command> {
-        let cluster_id = settings.remove("cluster.id").unwrap_or_default();
         // Socket buffers that the kernel sizes, and threads for all cores.
         for (name, value) in [
             ("socket.send.buffer.bytes", "-1".to_owned()),
@@ -63,36 +63,18 @@ impl Kafka {
                 cores.max(NETWORK_THREADS_DEFAULT).to_string(),
             ),
             ("num.io.threads", cores.max(IO_THREADS_DEFAULT).to_string()),
-            // Relative, because a properties file cannot hold every path unescaped.
-            ("log.dirs", "data".to_owned()),
         ] {
             settings.entry(name.to_owned()).or_insert(value);
         }
-        let lines = settings
-            .iter()
-            .map(|(name, value)| format!("{name}={value}\n"));
-        fs::create_dir(data)?;
-        fs::write(data.join("server.properties"), lines.collect::<String>())?;
-        let mut format = self.java();
-        format.args([
-            "kafka.tools.StorageTool",
-            "format",
-            "-c",
-            "server.properties",
-            "-t",
-            &cluster_id,
-        ]);
-        let formatted = format.current_dir(data).output()?;
-        if !formatted.status.success() {
-            let output = [formatted.stdout, formatted.stderr].concat();
-            return Err(io::Error::other(String::from_utf8_lossy(&output)));
-        }
+        let mut storage_tool = self.java();
+        storage_tool.arg("kafka.tools.StorageTool");
+        format(storage_tool, settings, data)?;
         let mut start = self.java();
         // Sizes the collector for the cores that the broker is confined to after its warm-up.
         start.arg(format!("-XX:ActiveProcessorCount={}", cores.max(2)));
         start
             .args(JVM_OPTIONS)
-            .args(["kafka.Kafka", "server.properties"])
+            .args(["kafka.Kafka", SETTINGS_FILE])
             .current_dir(data);
         Ok(start)
     }

@@ -5,6 +5,7 @@ mod affinity;
 mod cluster;
 pub(crate) mod disk_pauses;
 mod figures;
+mod formatting;
 pub(crate) mod headline;
 mod kafka;
 mod layout;

@@ -1,10 +1,8 @@
 #![expect(unsafe_code, reason = "std cannot list network interfaces")]
 //! The addresses of this machine's network interfaces. Shell.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::{io, ptr};
-
-use socket2::{Domain, Socket, Type};
 
 /// # Errors
 /// The kernel refuses to list the interfaces.
@@ -32,16 +30,6 @@ pub fn is_local(address: IpAddr) -> bool {
     address.is_loopback()
         || address.is_unspecified()
         || addresses().is_ok_and(|own| own.contains(&address))
-}
-
-/// Whether a TCP socket listens at a local address. With `SO_REUSEADDR`, binding fails only then, and does not
-/// keep another process from binding too.
-pub fn has_listener(address: SocketAddr) -> bool {
-    let bound = Socket::new(Domain::for_address(address), Type::STREAM, None).and_then(|socket| {
-        socket.set_reuse_address(true)?;
-        socket.bind(&address.into())
-    });
-    bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
 }
 
 /// # Safety

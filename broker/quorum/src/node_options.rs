@@ -35,7 +35,6 @@ pub fn control_options(settings: &Settings) -> ControlOptions {
         listeners: settings.listeners.clone(),
         listener: cluster.controller_listener.clone(),
         configured: cluster.controllers.clone(),
-        auto_joins: cluster.auto_joins_quorum,
         timeouts: cluster.quorum,
         settings: ControllerSettings {
             node_id: settings.node_id,

@@ -17,18 +17,7 @@ use storage::recovery::{Format, check_format, free_unused_space, raise_format};
 /// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
     let (first, metadata) = (&settings.data_dir, &settings.metadata_dir);
-    if settings.cluster.has_controller {
-        data_dirs::check(first, metadata)?;
-    } else {
-        data_dirs::check_broker_only(first)?;
-    }
-    for further in settings
-        .additional_dirs()
-        .iter()
-        .filter(|_| settings.cluster.has_controller)
-    {
-        data_dirs::check_additional(further, metadata)?;
-    }
+    data_dirs::check_all(settings)?;
     check_identity(settings)?;
     let (mut dirs, mut locks) = (vec![LogDir::new(first)], vec![DirectoryLock::take(first)?]);
     if !data_dirs::is_same(first, metadata) {

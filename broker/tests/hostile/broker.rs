@@ -57,6 +57,11 @@ impl Broker {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("log");
         let data = folder.path().join("data");
+        let log_dirs = format!("log.dirs={}", data.display());
+        let mut format = Command::new(env!("CARGO_BIN_EXE_millrace"));
+        format.args(["storage", "format", "--override", &log_dirs]);
+        let formatted = format.env_clear().output().unwrap();
+        assert!(formatted.status.success(), "{formatted:?}");
         command.env_clear().args([
             "start",
             "--listen",

@@ -79,6 +79,8 @@ def test_daemons_are_stopped_by_id_by_role_or_all_and_no_other_process_is_signal
     assert "num.partitions" in run(scripts / "kafka-server-start.sh", *invalid, status=2).stderr
     assert not other_processes()
 
+    for node in cluster.nodes:
+        node.format()
     first_pid = start(scripts, combined)
     assert os.getsid(first_pid) == first_pid
     # The id is in the environment and the file is not the last argument, so the command line does not identify it.

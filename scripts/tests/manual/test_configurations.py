@@ -16,7 +16,7 @@ import socket
 import pytest
 
 import paths
-from harness import TIMEOUT, Admin, Connection, Node, batches, messages, record_batch, wait_until
+from harness import TIMEOUT, Admin, Connection, Node, batches, messages, record_batch, run, wait_until
 
 CONFIGURATIONS = paths.SCRIPTS / "harness/configurations"
 PORT = re.compile(r"(://[^\s,]*?:)(\d+)(?=[\s,\\]|$)")
@@ -34,16 +34,11 @@ class ConfiguredNode(Node):
     variables = ()
     arguments = ()
 
+    def millrace(self, *arguments):
+        return ["env", "-i", f"--chdir={self.log.parent}", *self.variables, str(paths.MILLRACE), *arguments]
+
     def command(self):
-        return [
-            "env",
-            "-i",
-            f"--chdir={self.log.parent}",
-            *self.variables,
-            str(paths.MILLRACE),
-            "start",
-            *self.arguments,
-        ]
+        return self.millrace("start", *self.arguments)
 
     def wait_until_ready(self, timeout=TIMEOUT):
         wait_until(Admin([self]).broker_ids, f"{self.name} serves clients", timeout, backoff=0.05, retry_on=(OSError,))
@@ -86,10 +81,13 @@ def test_it_serves_and_logs_ignored_settings(cluster, directory, name):
     node.variables = comments(text, "variable")
     if name.endswith(".env"):
         node.variables += [line for line in text.splitlines() if line and not line.startswith("#")]
+        run(*node.millrace("storage", "format-if-new"))  # as the image does
     else:
         file = directory / "server.properties"
         file.write_bytes(text.encode(ENCODING))
         node.arguments = [str(file)]
+        option = ["--standalone"] if "controller.quorum.bootstrap.servers" in text else []
+        run(*node.millrace("storage", "format", "--config", file, *option))
     node.start()
     for number, (port, host, advertised_port) in enumerate(clients):
         check_client(ports[port], host, ports[advertised_port], f"topic-{number}")

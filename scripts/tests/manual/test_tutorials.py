@@ -23,7 +23,9 @@ class TutorialNode(Node):
 class NodeWithVariables(TutorialNode):
     def command(self):
         variables = [f"KAFKA_{name.replace('.', '_').upper()}={value}" for name, value in self.settings.items()]
-        return ["env", "-i", f"CLUSTER_ID={CLUSTER_ID}", *variables, str(paths.MILLRACE)]
+        path = f"PATH={paths.MILLRACE.parent}:/usr/bin:/bin"
+        image = [str(paths.ROOT / "deploy/image/run"), "--override", "millrace.http.listener=off"]
+        return ["env", "-i", path, f"CLUSTER_ID={CLUSTER_ID}", *variables, *image]
 
 
 class NodeWithFile(TutorialNode):

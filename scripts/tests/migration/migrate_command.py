@@ -2,12 +2,13 @@
 
 import json
 import os
+import shlex
 import time
 from pathlib import Path
 
 import paths
-from harness import BROKER, KIB, MIB, Node, json_rows, run, wait_until
-from harness.cluster import DEFAULT_SHARDS, NO_INITIAL_CONTROLLERS
+from harness import BROKER, KIB, MIB, Node, json_rows, millrace, run, wait_until
+from harness.cluster import DEFAULT_SHARDS
 from process import Process
 
 COMMAND_TIMEOUT = 300
@@ -131,7 +132,7 @@ class PrintedNode(Node):
     def configure_from(self, report, hidden=None):
         """`hidden` has the values that Kafka does not reveal."""
         printed = printed_files(report)[f"{self.roles}-{self.id}.properties"]
-        self._text = printed["text"]
+        self._text, self._file_name, self._format_command = printed["text"], printed["file"], printed["format_command"]
         for name, value in (hidden or {}).items():
             assert f"\n#{name}=\n" in self._text, f"{name} is not listed as hidden:\n{self._text}"
             self._text = self._text.replace(f"\n#{name}=\n", f"\n{name}={value}\n")
@@ -146,7 +147,10 @@ class PrintedNode(Node):
             self._listen_on(f"{next(iter(self.listeners))}://{self.address}")
         elif self.id != printed["replaces"]:
             self._listen_on(f"CONTROLLER://{self.controller_address}")
-            self.format_options = [NO_INITIAL_CONTROLLERS]
+
+    def format_empty_directories(self):
+        if not self.is_formatted():
+            millrace(*shlex.split(self._format_command.replace(self._file_name, self.write_settings()))[1:])
 
     def write_settings(self):
         """The later line of a setting applies."""

@@ -144,6 +144,7 @@ def check_report(cluster, operator):
     operator.run("migrate", "check", "--output", output)
     for name, printed in printed_files(report).items():
         assert printed["text"] in text and (output / name).read_text() == printed["text"]
+        assert printed["format_command"] in text
     assert "exists" in operator.migrate_error("check", "--output", output)
     assert metadata() == before
     return report

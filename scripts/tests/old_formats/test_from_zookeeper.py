@@ -163,6 +163,7 @@ def test_records_and_offsets_are_unchanged_with_no_kafka_process_left(new_cluste
         assert {group: broker.committed(group, CONSUMED_TOPIC)[0] for group in GROUPS} == GROUPS
 
     check_content(kafka)
+    millrace.node.settings["cluster.id"] = cluster_id
     cluster.launch(millrace.node)
     millrace.take_over(*TOPICS, OFFSETS_TOPIC)
     kafka.node.stop()

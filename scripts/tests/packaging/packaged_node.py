@@ -1,5 +1,6 @@
 """The installed package in a root file system of its own, with a stand-in for systemd."""
 
+import contextlib
 import re
 import shlex
 
@@ -11,6 +12,7 @@ from tests.packaging import containers
 
 INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
 CONFIG, DATA = "/etc/millrace/server.properties", "/var/lib/millrace"
+FORMAT = f"millrace storage format --config {CONFIG}"
 COMMANDS = ("millrace", "kafka-metadata-quorum.sh", "kafka-leader-election.sh")
 STOP, START = "systemctl stop millrace\n", "systemctl start millrace\n"
 # Those of the manual's commands.
@@ -23,7 +25,7 @@ VARIABLES = {
 
 
 class Unit(CheckedProcess):
-    """Starts the command of the installed unit as its user, without systemd's sandbox.
+    """Starts the commands of the installed unit as its user, without systemd's sandbox.
 
     `machine` is one of `network`. `operator` is the user who runs Millrace's commands; root runs all others."""
 
@@ -37,10 +39,26 @@ class Unit(CheckedProcess):
         unit = dict(re.findall(r"(?m)^(\w+)=\+?(.*)$", text))
         assert unit["Type"] == "notify"
         assert (unit["StateDirectoryMode"], unit["UMask"]) == ("0750", "0027")
-        run("chroot", self.root, *shlex.split(unit["ExecStartPre"]))
         user = f"--userspec={unit['User']}:{unit['Group']}"
-        start = f"umask {unit['UMask']}; exec {unit['ExecStart']}"
-        return [*self._chroot, user, str(self.root), "env", "-i", "NOTIFY_SOCKET=/run/notify", "sh", "-c", start]
+        steps = []
+        for name, is_root, command in re.findall(r"(?m)^(ExecStartPre|ExecStart)=(\+?)(.*)$", text):
+            chroot = [*self._chroot, *([] if is_root else [user]), str(self.root)]
+            step = shlex.join([*chroot, "env", "-i", "NOTIFY_SOCKET=/run/notify", *shlex.split(command)])
+            steps.append(f"exec {step}" if name == "ExecStart" else step)
+        return ["sh", "-c", " && ".join([f"umask {unit['UMask']}", *steps])]
+
+    @contextlib.contextmanager
+    def without_disk(self):
+        """The stopped node's data directory is an empty mount point meanwhile, and must stay empty."""
+        self.shell('mv "$DATA" "$DATA.disk"; install -d -m 750 -o millrace -g millrace "$DATA"')
+        yield
+        self.shell('rmdir "$DATA"; mv "$DATA.disk" "$DATA"')
+
+    def assert_needs_formatting(self):
+        earlier = self.log.read_text().count(FORMAT) if self.log.exists() else 0
+        self.spawn()
+        assert self.status_at_end(TIMEOUT) == 1
+        assert self.log.read_text().count(FORMAT) > earlier
 
     def shell(self, script, **variables):
         switch_user = f"setpriv --reuid={self.operator} --regid={self.operator} --clear-groups"

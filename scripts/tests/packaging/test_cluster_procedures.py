@@ -1,8 +1,13 @@
 """The procedures of the installed manual, as they are written, on three machines that have the package."""
 
+import contextlib
+import itertools
+import re
+
 import pytest
 
 from harness import MIB, network, run, wait_until
+from harness.kcat import numbers
 from tests.packaging import containers
 from tests.packaging.packaged_node import INSTALL, START, VARIABLES, fresh_debian, repair_partitions
 
@@ -29,9 +34,13 @@ def add_settings(node, text):
     node.shell('echo "$SETTINGS" >>"$CONFIG"', SETTINGS=text)
 
 
-def create_cluster(nodes):
+def create_cluster(nodes, is_static=False):
     """Returns the cluster's id."""
     settings, commands = nodes[0].blocks("cluster.md", "Create a cluster")
+    if is_static:
+        voters = ",".join(f"{node.machine}@{node.name}:9093" for node in nodes)
+        settings = re.sub(r"bootstrap\.servers=.*", f"voters={voters}", settings)
+        commands = re.sub(r"--initial-controllers \S+", "", commands)
     names = ("CLUSTER_ID", *(f"DIRECTORY_{number}" for number in IDS))
     ids = {name: nodes[0].shell("millrace storage random-uuid").strip() for name in names}
     for name, value in ids.items():
@@ -97,3 +106,31 @@ def test_an_operator_creates_repairs_restores_and_shrinks_a_cluster(nodes):
     recover_quorum(nodes, cluster_id)
     assert "out of the cluster" in first.shell("millrace cluster decommission 3 --allow-fewer-replicas")
     assert first.shell("echo after | millrace produce kept >&2; millrace consume kept -n 2") == "before\nafter\n"
+
+
+@pytest.mark.long
+@pytest.mark.isolated
+@pytest.mark.needs("rootfs")
+@pytest.mark.parametrize("nodes", ["root"], indirect=True)
+@pytest.mark.parametrize("is_static", [True, False], ids=["static", "dynamic"])
+def test_services_that_boot_without_their_disks_lose_no_record(nodes, is_static):
+    first = nodes[0]
+    create_cluster(nodes, is_static)
+    first.shell("millrace topic create kept -r 3; seq 10 | millrace produce kept")
+    for count in IDS:
+        for node in nodes:
+            node.kill()
+        for empty in itertools.combinations(nodes, count):
+            with contextlib.ExitStack() as outage:
+                for node in nodes:
+                    if node in empty:
+                        outage.enter_context(node.without_disk())
+                    else:
+                        node.spawn()
+                        outage.callback(node.kill)
+                for node in empty:
+                    node.assert_needs_formatting()
+        for node in nodes:
+            node.follow(START)
+        first.wait_until_healthy()
+        assert first.shell("millrace consume kept --until end").split() == numbers(1, 11)

@@ -126,6 +126,26 @@ def test_the_package_is_installed_upgraded_repaired_restored_and_purged(node, mo
     check_purge_keeps_only_the_data(node)
 
 
+def test_the_service_formats_a_standalone_node_only_at_its_first_start(node):
+    node.shell(f"{INSTALL} /packages/*.deb")
+    node.shell('echo controller.quorum.bootstrap.servers=127.0.0.1:9093,127.0.0.1:9193 >"$CONFIG"')
+    node.assert_needs_formatting()
+    node.shell('rm "$CONFIG"')
+    start_and_produce(node)
+    assert node.stop(TIMEOUT)[0] == 0
+    with node.without_disk():
+        node.assert_needs_formatting()
+    node.spawn()
+    wire.wait_for_metadata(PORT, TIMEOUT, node.alive)
+    assert node.shell("millrace consume kept -n 1") == "before\n"
+
+
+def test_the_service_formats_nothing_after_an_upgrade_from_a_release_that_kept_no_record(node):
+    install_earlier_version(node)
+    node.shell(f"{INSTALL} /packages/*.deb")
+    node.assert_needs_formatting()
+
+
 @pytest.mark.release
 @pytest.mark.alone
 def test_the_installed_package_serves_a_client_and_prints_the_headline_figures(node):

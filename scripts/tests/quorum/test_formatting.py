@@ -38,15 +38,15 @@ WAYS = {
 # The columns are the ways. `fails`: the format command fails. `exits`: the node does not start. `waits`: it runs
 # without a leader, since no other node exists. `leads`: it has created a cluster.
 MILLRACE = {
-    "no quorum settings":         "leads leads leads waits exits",
-    "itself":                     "leads leads leads waits exits",
-    "itself by name":             "leads leads leads waits exits",
-    "the sample's address":       "leads leads leads waits waits",
+    "no quorum settings":         "exits leads leads waits exits",
+    "itself":                     "exits leads leads waits exits",
+    "itself by name":             "exits leads leads waits exits",
+    "the sample's address":       "exits fails leads waits waits",
     "another port":               "exits fails leads waits waits",
     "another host":               "exits fails leads waits waits",
     "itself and another":         "exits fails leads waits waits",
-    "static, itself":             "leads leads fails fails exits",
-    "static, itself and another": "waits waits fails fails waits",
+    "static, itself":             "exits leads fails fails exits",
+    "static, itself and another": "exits waits fails fails waits",
     "static, and another server": "exits leads fails fails waits",
 }  # fmt: skip
 KAFKA = {
@@ -106,6 +106,9 @@ def test_table(request, cluster, node_type, way, shards):
     class ManuallyFormatted(node_type):
         def is_formatted(self):
             return True
+
+        def format_empty_directories(self):
+            pass
 
     def storage_tool(*arguments):
         if node_type.is_kafka:

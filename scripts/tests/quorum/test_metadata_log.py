@@ -8,11 +8,10 @@ import error_lines
 from harness import CONTROLLER, Admin, kcat, messages, millrace, wait_until
 from harness.kcat import numbers
 from harness.lifecycle import assert_exits, start, stop
-from harness.node import CLUSTER_ID
 from harness.partition_state import leader_id
 from harness.quorum import METADATA_LOG
+from harness.startup import add_standalone
 from harness.topologies import (
-    BOOTSTRAP_SERVERS,
     MIN_ISR_2,
     VOTERS,
     add_broker,
@@ -137,15 +136,10 @@ def test_a_combined_node_that_hangs_in_the_write_of_a_snapshot_is_fenced(cluster
 
 
 def test_a_refused_startup_writes_nothing(cluster):
-    """Then the format command that the refusal recommends works."""
-    node = add_standalone_node(cluster)
+    """That includes a node that formats itself."""
+    node = add_standalone(cluster)
     for port in node.port, node.http_port:
         with socket.create_server((node.host, port)):
             node.spawn()
             assert_exits(node, str(port))
-    node.settings["cluster.id"] = None
-    node.settings[BOOTSTRAP_SERVERS] += f",{node.host}:{cluster.reserve_port()}"
-    node.spawn()
-    assert_exits(node, "not formatted")
     assert not node.data.exists(), sorted(node.data.iterdir())
-    millrace("storage", "format", "-c", node.write_settings(), f"--cluster-id={CLUSTER_ID}", "--no-initial-controllers")

@@ -1,7 +1,6 @@
 """A node that belongs to a cluster creates no second one, and a format command formats or fails."""
 
 import shutil
-import socket
 from pathlib import Path
 
 import pytest
@@ -9,7 +8,7 @@ import pytest
 from harness import BROKER, COMBINED, kcat, millrace, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
 from harness.kcat import numbers
-from harness.lifecycle import start, stop
+from harness.lifecycle import assert_does_not_start, start, stop
 from harness.node import CLUSTER_ID
 from harness.quorum import voter_ids
 from harness.topologies import BOOTSTRAP_SERVERS, ONE_REPLICA, VOTERS
@@ -20,7 +19,7 @@ RECORDS = numbers(10)
 
 
 def add_node(cluster, shards=1, server=None, roles=COMBINED):
-    """An unformatted node whose only bootstrap server is `server`, or itself."""
+    """A new node whose only bootstrap server is `server`, or itself."""
     node = cluster.add(roles)
     quorum = {VOTERS: None, BOOTSTRAP_SERVERS: (server or node).controller_address}
     cluster.configure(shards=shards, settings=ONE_REPLICA | quorum)
@@ -29,20 +28,6 @@ def add_node(cluster, shards=1, server=None, roles=COMBINED):
 
 def remove_controller_listener(node):
     node.settings |= {BOOTSTRAP_SERVERS: None, VOTERS: None, "listeners": f"PLAINTEXT://{node.address}"}
-
-
-def assert_does_not_start(node, reason):
-    earlier = len(node.log_lines(reason)) if node.log.exists() else 0
-    node.expect_errors(reason)
-    node.expect_exit(1)
-    node.spawn()
-
-    def exits_or_serves():
-        return not node.alive() or node.http("/readyz")
-
-    wait_until(exits_or_serves, f"{node.name} exits", backoff=0.05, retry_on=(OSError,))
-    assert not node.alive(), f"{node.name} has created a cluster"
-    assert len(node.log_lines(reason)) > earlier
 
 
 def format_status(node, *options):
@@ -174,24 +159,11 @@ def test_a_directory_that_kafka_formatted_to_join_creates_no_cluster(cluster, sh
 
 
 @SHARDS
-def test_automatic_joining_without_a_cluster_id_creates_no_cluster(cluster, shards):
+def test_a_controller_that_joins_automatically_needs_formatting_too(cluster, shards):
     other = cluster.add()
     node = add_node(cluster, shards, other)
-    node.settings |= {"cluster.id": None, "controller.quorum.auto.join.enable": True}
+    node.settings["controller.quorum.auto.join.enable"] = True
     assert_does_not_start(node, "is not formatted")
-
-
-@pytest.mark.isolated
-@SHARDS
-def test_the_address_of_kafkas_sample_is_another_node_if_it_is_in_use(cluster, shards):
-    node = add_node(cluster, shards)
-    node.settings[BOOTSTRAP_SERVERS] = "localhost:9093"
-    with socket.create_server(("127.0.0.1", 9093)):
-        assert_does_not_start(node, "another process listens at localhost:9093")
-    start(node)
-    stop(node)
-    with socket.create_server(("127.0.0.1", 9093)):
-        start(node)
 
 
 @SHARDS
@@ -223,7 +195,7 @@ def test_a_node_whose_first_directory_is_empty_creates_no_cluster(cluster, shard
     node.settings["log.dirs"] = f"{node.data},{second_directory}"
     start(node)
     lose_disk(node)
-    assert_does_not_start(node, "second belongs to a cluster")
+    assert_does_not_start(node, "is not formatted")
     assert format_status(node) == 1
     shutil.rmtree(second_directory)
     start(node)
@@ -238,6 +210,8 @@ def test_a_broker_that_gets_the_controller_role_creates_no_cluster(cluster, shar
     node.settings["process.roles"] = COMBINED
     node.settings["listeners"] += f",CONTROLLER://{node.controller_address}"
     node.settings[BOOTSTRAP_SERVERS] = node.controller_address
+    assert_does_not_start(node, "formatted to join")
+    (node.data / "bootstrap.checkpoint").unlink()  # a broker of an earlier release may have formatted itself
     assert_does_not_start(node, "belongs to a cluster")
 
 

@@ -16,7 +16,7 @@ def registered_controllers(node):
 
 
 def start_four_voters(cluster, kafka_tools):
-    """Only the last one is formatted."""
+    """Kafka's tool formats the last one."""
     first, second, third, fourth = nodes = [cluster.add() for _ in range(4)]
     settings = {"controller.quorum.auto.join.enable": True, QUORUM_SERVERS: first.controller_address}
     cluster.configure(settings=settings, dynamic_quorum=True)
@@ -32,7 +32,7 @@ def start_four_voters(cluster, kafka_tools):
     return nodes
 
 
-def test_unformatted_controllers_join_and_the_tools_unregister_them(new_cluster, kafka_tools, own_scripts):
+def test_controllers_join_automatically_and_the_tools_unregister_them(new_cluster, kafka_tools, own_scripts):
     cluster = new_cluster(MixedCluster, Node)
     first, _, third, fourth = start_four_voters(cluster, kafka_tools)
     tools, scripts = Tools(kafka_tools, first), Tools(own_scripts, first)

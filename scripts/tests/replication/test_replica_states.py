@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 import error_lines
-import paths
 from harness import (
     BROKER,
     CONTROLLER,
@@ -22,7 +21,6 @@ from harness import (
     record_batch,
     wait_until,
 )
-from harness.cluster import SETTINGS as CLUSTER_SETTINGS
 from harness.segments import wait_for_segment
 
 pytestmark = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
@@ -61,9 +59,7 @@ def start(cluster: Cluster, shards: int, replicas: list[int], release: str | Non
     one, two = cluster.add(settings={"broker.rack": "r1"}), cluster.add(BROKER, settings={"broker.rack": "r2"})
     two.launcher = lambda: SURVIVES_FILE_LIMIT
     if release:
-        cluster_id = CLUSTER_SETTINGS["cluster.id"]
-        script = f'{paths.MILLRACE} storage format -t {cluster_id} --release-version {release} -c "$3" && exec "$@"'
-        one.launcher = lambda: ["bash", "-c", script, "bash"]
+        one.format_options = ["--release-version", release]
     cluster.start(shards=shards, settings=RACK_AWARE | {"broker.heartbeat.interval.ms": 200})
     cluster.admin.create_topic("t", assignment=[replicas])
     assert error_of(cluster.admin.leader("t"), *REQUESTS["produce"]) == SERVED

@@ -275,13 +275,12 @@ def test_a_node_starts_without_the_authorizer_only_while_there_is_no_acl(cluster
         assert node.log_lines("it has ACLs")
 
 
-def test_a_controller_with_another_cluster_id_than_its_peers_logs_the_setting_to_add(cluster):
-    """Securing a static quorum changes its ports, and so the cluster id that a node with an empty directory derives."""
+def test_a_controller_with_another_cluster_id_than_its_peers_logs_the_remedy(cluster):
     cluster.add()
-    new = cluster.add(settings={"cluster.id": None})
+    new = cluster.add(settings={"cluster.id": "b3RoZXItY2x1c3Rlci1pZA"})
     for node in cluster.configure(shards=1, settings={"millrace.http.listener": "off"}):
         node.spawn()
-    wait_for_log(new, "set cluster.id to")
+    wait_for_log(new, "format them with the id")
 
 
 def test_the_bootstrap_checkpoint_is_private_before_the_first_startup(cluster, node):

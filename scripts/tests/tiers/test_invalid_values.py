@@ -53,6 +53,7 @@ def settings_of(storage):
 def test_an_invalid_value_fails_the_startup_with_its_name(cluster):
     node = cluster.add()
     cluster.configure()
+    node.format()
     common = node.settings
     for storage, name, value in INVALID:
         variables, own = ({name: value}, {}) if name.isupper() else ({}, {name: value})

@@ -59,7 +59,8 @@ def test_an_old_directory_opens_as_the_first_node_of_a_cluster(cluster, archive)
     assert topic_configs(cluster, PLAIN) == TOPIC_CONFIGS
 
     wait_until(lambda: voter_ports(cluster) == [first.controller_port], "the quorum has the node's present address")
-    second = cluster.add(BROKER, settings=archive.tiering(files))
+    cluster_id = cluster.admin.call("Metadata", 2, {"topics": []})["cluster_id"]
+    second = cluster.add(BROKER, settings=archive.tiering(files) | {"cluster.id": cluster_id})
     cluster.start(settings=SETTINGS | quorum)
     for topic in (PLAIN, TRANSACTIONAL):
         cluster.admin.reassign(topic, [second.id])
@@ -71,7 +72,7 @@ def test_an_old_directory_opens_as_the_first_node_of_a_cluster(cluster, archive)
 def test_every_format_that_this_build_knows_has_an_archive(cluster):
     node = cluster.add()
     cluster.configure()
-    node.data.mkdir()
+    node.format()
     (node.data / "format.version").write_text(format_text(UNKNOWN_FORMAT))
     refusal = millrace("start", node.write_settings(), status=1)
     [newest] = re.findall(r"this version reads up to (\d+)", refusal.stderr)

@@ -20,7 +20,7 @@ Int "broker.id" = "-1", MINUS_ONE, ReadOnly, HONOURED,
 List "process.roles" = "broker,controller", Range::ListOf(&["broker", "controller"]), ReadOnly, HONOURED,
     "Roles of this process: broker,controller can form a cluster alone, broker joins an existing one.";
 String "cluster.id" = null, NOT_EMPTY, ReadOnly, HONOURED,
-    "Cluster id: 16 bytes in URL-safe base64. If not set, it is generated when the data directory is first used.";
+    "Cluster id: 16 bytes in URL-safe base64. Formatting stores it, and generates it for a standalone node if it is not set.";
 String "broker.rack" = null, ANY, ReadOnly, HONOURED,
     "Rack or availability zone of this broker, reported to clients.";
 List "listeners" = "PLAINTEXT://127.0.0.1:9092", NOT_EMPTY, PerBroker, HONOURED,

@@ -73,7 +73,6 @@ impl SurvivingVoter {
             return Err(ControlError::HalfInstalled);
         }
         let stored = StoredQuorum {
-            is_new: false,
             formatted: &BootstrapMetadata::read(&options.data_dir)?,
             log: &log,
             snapshot: log.snapshot.as_ref(),

@@ -2,20 +2,18 @@
 //! the log, determine the voters.
 
 use std::collections::BTreeSet;
-use std::hash::BuildHasher as _;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_channel::Sender;
 use config::Settings;
-use config::cluster::ControllerAddress;
 use config::listeners::SecurityProtocol;
 use host::random::random_source;
 use metadata::delta;
-use metadata::image::{ClusterImage, directories};
+use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
-use metadata::uuid::{random_id, version_4};
+use metadata::uuid::random_id;
 use protocol::types::Uuid;
 use raft::{Batch, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
 use runtime::clock;
@@ -24,10 +22,9 @@ use crate::driver::peers::Peers;
 use crate::driver::thread::ControlOptions;
 use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
 use crate::format::bootstrap::{BootstrapError, BootstrapMetadata, Intent};
-use crate::format::data_dirs;
-use crate::format::first_quorum::first_quorum;
+use crate::format::data_dirs::{self, DataDirsError};
 use crate::format::initial_quorum::{History, InitialQuorumError, QuorumSources, initial_quorum};
-use crate::format::location::locate;
+use crate::format::location::is_this_node;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches::{self, Entry};
 use crate::log::checkpoint;
@@ -40,6 +37,8 @@ use crate::node_options::{controller_endpoints, raft_config};
 pub enum ControlError {
     #[error(transparent)]
     MetaProperties(#[from] MetaPropertiesError),
+    #[error(transparent)]
+    DataDirs(#[from] DataDirsError),
     #[error(transparent)]
     Driver(#[from] DriverError),
     #[error(transparent)]
@@ -69,7 +68,6 @@ impl From<MetadataLogError> for ControlError {
 pub(crate) struct Prepared {
     options: ControlOptions,
     pub identity: MetaProperties,
-    is_new: bool,
     directory: PathBuf,
     recovered: RecoveredLog,
 }
@@ -140,28 +138,36 @@ pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
         }
         return Ok(());
     }
-    let identity = MetaProperties::load(&settings.metadata_dir)?;
-    if let Some(identity) = &identity {
-        identity.check(settings.node_id, settings.cluster_id.as_deref())?;
-        if data_dirs::has_metadata_log(&settings.metadata_dir) {
-            return Ok(()); // `start` checks the quorum when it has read the log
-        }
+    let Some(identity) = MetaProperties::load(&settings.metadata_dir)? else {
+        return Ok(()); // the node formats itself
+    };
+    identity.check(settings.node_id, settings.cluster_id.as_deref())?;
+    if data_dirs::has_metadata_log(&settings.metadata_dir) {
+        return Ok(()); // `start` checks the quorum when it has read the log
     }
     let endpoints = controller_endpoints(settings);
-    let own = voter(settings.node_id, directories::UNASSIGNED, &endpoints);
     let formatted = BootstrapMetadata::read(&settings.metadata_dir)?;
-    let auto_joins = cluster.auto_joins_quorum && settings.cluster_id.is_some();
-    let history = History::without_log(&formatted, identity.is_some(), auto_joins);
-    first_quorum(settings, &own, &formatted, history)?;
+    let own = voter(settings.node_id, identity.directory_id, &endpoints);
+    let history = History::without_log(&formatted);
+    let quorum = initial_quorum(&QuorumSources {
+        own: &own,
+        listener: &cluster.controller_listener,
+        configured: &cluster.controllers,
+        formatted: &formatted,
+        history,
+        is_this_node: &|server| is_this_node(server, &settings.listeners),
+    })?;
+    if history == History::Identified && quorum.voters.is_only(own.key) {
+        data_dirs::check_unused(settings)?;
+    }
     Ok(())
 }
 
-/// Loads or creates `meta.properties`, and recovers the metadata log.
+/// Loads `meta.properties`, or creates it for a node that formats itself, and recovers the metadata log.
 pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
     let node_id = options.settings.node_id;
     std::fs::create_dir_all(&options.data_dir)?;
     let found = MetaProperties::load(&options.data_dir)?;
-    let is_new = found.is_none();
     let identity = match found {
         Some(identity) => {
             identity.check(node_id, options.cluster_id.as_deref())?;
@@ -169,9 +175,7 @@ pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError>
         }
         None => {
             let mut random = random_source();
-            let configured = options.cluster_id.clone();
-            let of_voters = || cluster_id_of(&options.configured);
-            let cluster_id = configured.or_else(of_voters);
+            let cluster_id = options.cluster_id.clone();
             let identity = MetaProperties {
                 cluster_id: cluster_id.unwrap_or_else(|| random_id(&mut random).to_string()),
                 node_id,
@@ -194,28 +198,9 @@ pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError>
     Ok(Prepared {
         options,
         identity,
-        is_new,
         directory,
         recovered,
     })
-}
-
-/// Derives a cluster id from the static voters, so that nodes with the same list form one cluster without a
-/// configured id.
-fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
-    let mut voters: Vec<String> = (configured.iter())
-        .filter_map(|voter| Some(format!("{}@{}:{}", voter.id?, voter.host, voter.port)))
-        .collect();
-    if voters.len() < 2 {
-        return None;
-    }
-    voters.sort_unstable();
-    let text = voters.join(",");
-    let half = |seed: u64| {
-        let state = foldhash::fast::FixedState::with_seed(seed);
-        state.hash_one(text.as_bytes())
-    };
-    Some(version_4(half(1), half(2)).to_string())
 }
 
 /// The topics that these batches delete. Their remaining files may be removed.
@@ -252,7 +237,6 @@ pub(crate) fn start(
     let Prepared {
         options,
         identity,
-        is_new,
         directory,
         mut recovered,
     } = prepared;
@@ -263,16 +247,16 @@ pub(crate) fn start(
         formatted.check_supported()?;
     }
     let stored = StoredQuorum {
-        is_new,
         formatted: &formatted,
         log: &recovered,
         snapshot: snapshot.as_ref(),
     };
     let (configured, quorum) = stored.recover(&options, &local)?;
-    if is_new && configured.voters.is_empty() {
+    let is_empty = snapshot.is_none() && recovered.batches.is_empty();
+    if is_empty && configured.voters.is_empty() {
         tracing::info!(
             "joining the quorum of controller.quorum.bootstrap.servers; to create a new cluster instead, empty the \
-             directory and run millrace storage format --standalone"
+             directory and run millrace storage format with --standalone or --initial-controllers"
         );
     }
     let state = RecoveredState {
@@ -317,8 +301,6 @@ pub(crate) fn start(
 
 /// What the metadata directory holds about the quorum.
 pub(crate) struct StoredQuorum<'a> {
-    /// Whether this startup has created `meta.properties`.
-    pub is_new: bool,
     pub formatted: &'a BootstrapMetadata,
     pub log: &'a RecoveredLog,
     pub snapshot: Option<&'a Snapshot>,
@@ -336,14 +318,13 @@ impl StoredQuorum<'_> {
             Some(snapshot) => checkpoint::scan(&snapshot.data, drop).map_err(DriverError::from)?,
             None => Quorum::default(),
         };
-        let auto_joins = options.auto_joins && options.cluster_id.is_some();
         let configured = initial_quorum(&QuorumSources {
             own,
             listener: &options.listener,
             configured: &options.configured,
             formatted: self.formatted,
-            history: self.history(&snapshot_quorum, own, auto_joins),
-            locate: &|server| locate(server, &options.listeners),
+            history: self.history(&snapshot_quorum, own),
+            is_this_node: &|server| is_this_node(server, &options.listeners),
         })?;
         Ok(match snapshot_quorum.kraft_version {
             0 => (configured.clone(), configured),
@@ -351,7 +332,7 @@ impl StoredQuorum<'_> {
         })
     }
 
-    fn history(&self, snapshot_quorum: &Quorum, own: &Voter, auto_joins: bool) -> History {
+    fn history(&self, snapshot_quorum: &Quorum, own: &Voter) -> History {
         let newest_first = || self.log.batches.iter().rev();
         let in_log = newest_first().find_map(|batch| batch.voters.as_ref());
         let in_snapshot = (snapshot_quorum.kraft_version > 0).then_some(&snapshot_quorum.voters);
@@ -361,7 +342,7 @@ impl StoredQuorum<'_> {
         }
         let is_empty = self.snapshot.is_none() && self.log.batches.is_empty();
         if is_empty || self.formatted.intent == Some(Intent::Join) {
-            return History::without_log(self.formatted, !self.is_new, auto_joins);
+            return History::without_log(self.formatted);
         }
         let has_led_alone = match newest_first().find_map(batches::electorate) {
             Some(voters) => voters.iter().all(|id| *id == own.key.id),

@@ -43,7 +43,7 @@ const RESIGN_LIMIT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct ControlOptions {
     pub data_dir: PathBuf,
-    /// The configured cluster id. If there is none, the first startup generates one.
+    /// The configured cluster id. If there is none, a node that formats itself generates one.
     pub cluster_id: Option<String>,
     /// The advertised controller endpoints. If there are none, the controller serves only the local broker.
     pub controllers: Vec<BrokerEndpoint>,
@@ -53,8 +53,6 @@ pub struct ControlOptions {
     pub listener: String,
     /// The voters and bootstrap servers of the configuration.
     pub configured: Vec<ControllerAddress>,
-    /// `controller.quorum.auto.join.enable`.
-    pub auto_joins: bool,
     pub timeouts: QuorumTimeouts,
     pub settings: ControllerSettings,
     /// Bytes of log after which a snapshot is taken.

@@ -9,6 +9,8 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use config::Settings;
+
 use crate::format::bootstrap::BOOTSTRAP;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::checkpoint;
@@ -62,6 +64,12 @@ pub enum DataDirsError {
          they do belong together, remove {}/meta.properties", data.display(), metadata.display(), data.display()
     )]
     Swapped { data: PathBuf, metadata: PathBuf },
+    #[error(
+        "{} belongs to a cluster, but this node has no metadata log: is a disk not mounted, or has process.roles changed? To \
+         join that cluster, list its controllers in controller.quorum.bootstrap.servers and run millrace storage format \
+         --no-initial-controllers. To create a new cluster, empty all log directories", path.display()
+    )]
+    MetadataLost { path: PathBuf },
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
     #[error("{}: {source}", path.display())]
@@ -128,6 +136,49 @@ fn validate(data: &Inspection, metadata: Option<&Inspection>) -> Result<(), Reje
     }
 }
 
+/// The directory whose `meta.properties` identifies the node.
+pub fn identity_directory(settings: &Settings) -> &Path {
+    if settings.cluster.has_controller {
+        &settings.metadata_dir
+    } else {
+        &settings.data_dir
+    }
+}
+
+/// The directories in which the node keeps records or metadata. One may be listed twice.
+pub fn in_use(settings: &Settings) -> Vec<PathBuf> {
+    let mut all = settings.log_dirs.clone();
+    let identity = identity_directory(settings);
+    if !all.iter().any(|path| path == identity) {
+        all.push(identity.to_owned());
+    }
+    all
+}
+
+/// Those of [`in_use`] that have no `meta.properties`. A directory that cannot be read has failed instead. One that
+/// Millrace has used gets the file again at startup, unless it identifies the node.
+pub fn unformatted(settings: &Settings) -> Vec<PathBuf> {
+    let mut all = in_use(settings);
+    all.retain(|path| {
+        matches!(identity(path), Ok(None))
+            && (is_same(path, identity_directory(settings)) || !is_marked(path))
+    });
+    all
+}
+
+/// Makes every check of this module that applies to the node's roles. Read-only.
+///
+/// # Errors
+/// The directories are rejected or unreadable. The message of a rejection gives the remedy.
+pub fn check_all(settings: &Settings) -> Result<(), DataDirsError> {
+    if !settings.cluster.has_controller {
+        return check_broker_only(&settings.data_dir);
+    }
+    check(&settings.data_dir, &settings.metadata_dir)?;
+    let mut additional = settings.additional_dirs().iter();
+    additional.try_for_each(|path| check_additional(path, &settings.metadata_dir))
+}
+
 /// Rejects directories that belong to Apache Kafka or another broker, or that do not belong together.
 /// Read-only.
 ///
@@ -189,11 +240,8 @@ pub fn check_broker_only(data: &Path) -> Result<(), DataDirsError> {
     }
 }
 
-/// Rejects an additional log directory that holds Millrace partitions when there is no metadata log. Read-only.
-///
-/// # Errors
-/// The directory has partitions, and there is no metadata log.
-pub fn check_additional(additional: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+/// Rejects an additional log directory that holds Millrace partitions when there is no metadata log.
+fn check_additional(additional: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     let partition = inspect(additional)
         .ok()
         .filter(|found| found.has_served)
@@ -215,11 +263,19 @@ pub fn has_metadata_log(path: &Path) -> bool {
     metadata_writer(&path.join(DIRECTORY)).is_ok_and(|writer| writer != MetadataWriter::Absent)
 }
 
-/// Whether a directory has a cluster id, and was formatted or served from. An interrupted first startup leaves only
-/// the id.
-pub(crate) fn belongs_to_cluster(path: &Path) -> bool {
-    let has = |name: &&str| path.join(name).exists();
-    matches!(identity(path), Ok(Some(_))) && (has(&BOOTSTRAP) || MILLRACE_FILES.iter().any(has))
+/// For a node that would create a cluster without being told to. Read-only.
+///
+/// # Errors
+/// A log directory has a cluster id, and was formatted or served from. An interrupted first startup leaves only the id.
+pub fn check_unused(settings: &Settings) -> Result<(), DataDirsError> {
+    let belongs_to_cluster = |path: &&PathBuf| {
+        let has = |name: &&str| path.join(name).exists();
+        matches!(identity(path), Ok(Some(_))) && (has(&BOOTSTRAP) || MILLRACE_FILES.iter().any(has))
+    };
+    match settings.log_dirs.iter().find(belongs_to_cluster) {
+        Some(path) => Err(DataDirsError::MetadataLost { path: path.clone() }),
+        None => Ok(()),
+    }
 }
 
 /// Whether two paths lead to one directory.
@@ -270,10 +326,15 @@ fn identity(path: &Path) -> Result<Option<MetaProperties>, DataDirsError> {
     })
 }
 
+fn is_marked(path: &Path) -> bool {
+    let has = |name: &&str| path.join(name).exists();
+    has(&FORMAT_MARKER) || MILLRACE_FILES.iter().any(has)
+}
+
 fn inspect(path: &Path) -> io::Result<Inspection> {
     let has = |name: &&str| path.join(name).exists();
     let mut found = Inspection {
-        is_marked: has(&FORMAT_MARKER) || MILLRACE_FILES.iter().any(has),
+        is_marked: is_marked(path),
         has_served: MILLRACE_FILES.iter().any(has),
         has_kafka_files: KAFKA_FILES.iter().any(has),
         ..Inspection::default()

@@ -1,10 +1,8 @@
 //! Determines the initial voters, which apply until the log names any: those that the directory was formatted
 //! with, the configured ones, this node alone, or none for a node that joins a cluster. Pure.
 //!
-//! A node becomes the only voter only if it was formatted as that, or if neither its directory nor its configuration
-//! points to another controller.
+//! A node becomes the only voter only if it was formatted as that, or has formatted itself.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use config::cluster::ControllerAddress;
@@ -20,19 +18,14 @@ const DYNAMIC_QUORUM_METADATA_VERSION: i16 = 21;
 /// What the metadata directory shows of this node's quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum History {
-    /// The directory has no `meta.properties`. `auto_joins` is set if the node has
-    /// `controller.quorum.auto.join.enable` and a `cluster.id`.
-    Unformatted { auto_joins: bool },
-    /// The directory has only `meta.properties`, as after an interrupted first startup.
+    /// The directory has only `meta.properties`, which the node has written itself.
     Identified,
     /// The directory was formatted without voters. Kafka's tool writes the same files for a static quorum as for
     /// `--no-initial-controllers`.
     FormattedWithoutVoters,
     /// Millrace formatted the directory with `--no-initial-controllers`.
     FormattedToJoin,
-    /// Millrace formatted the directory for the only voter, but could not record that voter.
-    FormattedToLead,
-    /// The log names no voters, and this node has led it alone.
+    /// No voters are recorded, and this node was formatted to lead alone or has done so.
     Standalone,
     /// The log names no voters, and belongs to a static quorum with other controllers.
     StaticQuorum,
@@ -42,34 +35,17 @@ pub enum History {
 
 impl History {
     /// The history of a directory whose log is empty.
-    pub(crate) fn without_log(
-        formatted: &BootstrapMetadata,
-        has_identity: bool,
-        auto_joins: bool,
-    ) -> Self {
-        if !has_identity {
-            Self::Unformatted { auto_joins }
-        } else if formatted.intent == Some(Intent::Join) {
+    pub(crate) fn without_log(formatted: &BootstrapMetadata) -> Self {
+        if formatted.intent == Some(Intent::Join) {
             Self::FormattedToJoin
         } else if formatted.intent == Some(Intent::Lead) {
-            Self::FormattedToLead
+            Self::Standalone
         } else if formatted.records.is_empty() {
             Self::Identified
         } else {
             Self::FormattedWithoutVoters
         }
     }
-}
-
-/// Where a bootstrap server is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Location {
-    ThisNode,
-    /// Nothing listens at this address of this machine, and it probably means this node.
-    Unused,
-    /// Like [`Self::Unused`], but another process listens there, which may be a controller.
-    InUse,
-    OtherNode,
 }
 
 /// What is known about the quorum at startup.
@@ -81,24 +57,12 @@ pub(crate) struct QuorumSources<'a> {
     pub formatted: &'a BootstrapMetadata,
     pub history: History,
     /// It may wait for a name server, so it is called only if the result matters.
-    pub locate: &'a dyn Fn(&ControllerAddress) -> Location,
+    pub is_this_node: &'a dyn Fn(&ControllerAddress) -> bool,
 }
 
 /// Why a node can neither create a cluster nor join one.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum InitialQuorumError {
-    #[error(
-        "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: run millrace storage \
-         format with --no-initial-controllers to join their cluster, or with --initial-controllers or --standalone to create \
-         one. A standalone node needs no formatting if its only bootstrap server is its advertised controller listener"
-    )]
-    NotFormatted,
-    #[error(
-        "another process listens at {0}, the address in controller.quorum.bootstrap.servers, so it counts as another node, and \
-         this directory is not formatted: for a standalone node, set controller.quorum.bootstrap.servers to its advertised \
-         controller listener. To join a cluster at that address, run millrace storage format --no-initial-controllers"
-    )]
-    AddressInUse(String),
     #[error(
         "this directory was formatted to join a cluster, and the configuration names no other controller: list the cluster's \
          controllers in controller.quorum.bootstrap.servers. To create a new cluster instead, empty the directory and run \
@@ -116,12 +80,6 @@ pub enum InitialQuorumError {
          controller.quorum.voters. If the others are permanently lost, then run millrace cluster recover-quorum"
     )]
     StaticVotersMissing,
-    #[error(
-        "{} belongs to a cluster, but this node has no metadata log: is a disk not mounted, or has process.roles changed? To \
-         join that cluster, list its controllers in controller.quorum.bootstrap.servers and run millrace storage format \
-         --no-initial-controllers. To create a new cluster, empty all log directories", .0.display()
-    )]
-    MetadataLost(PathBuf),
 }
 
 /// # Errors
@@ -148,28 +106,18 @@ fn is_sole_voter(found: &QuorumSources<'_>) -> Result<bool, InitialQuorumError> 
     let has_listener = !found.own.endpoints.is_empty();
     let has_static_voter = found.static_voters().next().is_some();
     let server_count = found.bootstrap_servers().count();
-    let is_other = |at| matches!(at, Location::InUse | Location::OtherNode);
-    let names_others = || server_count > 1 || found.locations().any(is_other);
-    let joins_or = |error| {
-        let can_join = found.locations().any(|at| at != Location::ThisNode);
-        if can_join { Ok(false) } else { Err(error) }
-    };
+    let names_another = || !found.bootstrap_servers().all(found.is_this_node);
+    let joins_or = |error| names_another().then_some(false).ok_or(error);
     match found.history {
         History::DynamicQuorum { is_sole_voter } => Ok(is_sole_voter),
-        History::Unformatted { auto_joins: true } if found.names_only_other_nodes() => Ok(false),
-        History::Unformatted { .. } if names_others() => Err(found.not_formatted()),
         // As in Kafka, the static voter takes precedence over the bootstrap servers, like the voter of `--standalone`.
-        History::FormattedWithoutVoters | History::FormattedToLead | History::Standalone
-            if has_static_voter =>
-        {
-            Ok(true)
-        }
-        History::Identified | History::FormattedToLead => Ok(!names_others()),
+        History::FormattedWithoutVoters | History::Standalone if has_static_voter => Ok(true),
+        History::Identified => Ok(!names_another()),
         // Without a controller listener, a single bootstrap server is a leftover that has never had an effect.
-        History::Standalone if (has_listener || server_count > 1) && names_others() => {
+        History::Standalone if (has_listener || server_count > 1) && names_another() => {
             Err(InitialQuorumError::HasOwnCluster)
         }
-        History::Unformatted { .. } | History::Standalone => Ok(true),
+        History::Standalone => Ok(true),
         // The voters of a node without a controller listener are not recorded.
         History::FormattedWithoutVoters if !has_listener && server_count == 0 => Ok(true),
         History::FormattedWithoutVoters | History::FormattedToJoin => {
@@ -183,27 +131,6 @@ impl QuorumSources<'_> {
     fn bootstrap_servers(&self) -> impl Iterator<Item = &ControllerAddress> {
         let addresses = self.configured.iter();
         addresses.filter(|address| address.id.is_none())
-    }
-
-    fn locations(&self) -> impl Iterator<Item = Location> {
-        self.bootstrap_servers().map(self.locate)
-    }
-
-    fn not_formatted(&self) -> InitialQuorumError {
-        let servers: Vec<_> = self.bootstrap_servers().collect();
-        match servers.as_slice() {
-            [server] if (self.locate)(server) == Location::InUse => {
-                InitialQuorumError::AddressInUse(format!("{}:{}", server.host, server.port))
-            }
-            _ => InitialQuorumError::NotFormatted,
-        }
-    }
-
-    /// Whether there are bootstrap servers and no static voters, and none of the servers is this node.
-    fn names_only_other_nodes(&self) -> bool {
-        !self.configured.is_empty()
-            && self.static_voters().next().is_none()
-            && self.locations().all(|at| at != Location::ThisNode)
     }
 
     fn static_voters(&self) -> impl Iterator<Item = Voter> {
@@ -258,8 +185,6 @@ mod tests {
     use super::*;
     use crate::log::voters::voter;
 
-    const NEW: History = History::Unformatted { auto_joins: false };
-
     /// `configured` has hosts, with the ids of static voters, such as `1@own,other`.
     fn decide(
         history: History,
@@ -288,11 +213,7 @@ mod tests {
             configured: &configured,
             formatted,
             history,
-            locate: &|address| match address.host.as_str() {
-                "own" => Location::ThisNode,
-                "unused" => Location::Unused,
-                _ => Location::OtherNode,
-            },
+            is_this_node: &|address| address.host == "own",
         })
     }
 
@@ -312,7 +233,6 @@ mod tests {
         let configurations = [
             "",
             "own",
-            "unused",
             "other",
             "own,other",
             "1@own",
@@ -321,43 +241,28 @@ mod tests {
         ];
         let dynamic = |is_sole_voter| History::DynamicQuorum { is_sole_voter };
         for (history, expected) in [
-            (NEW, "alone alone alone fails fails alone fails static"),
-            (
-                History::Unformatted { auto_joins: true },
-                "alone alone joins joins fails alone fails static",
-            ),
             (
                 History::Identified,
-                "alone alone alone joins joins alone joins static",
+                "alone alone joins joins alone joins static",
             ),
             (
                 History::FormattedWithoutVoters,
-                "fails fails joins joins joins alone alone static",
-            ),
-            (
-                History::FormattedToLead,
-                "alone alone alone joins joins alone alone static",
+                "fails fails joins joins alone alone static",
             ),
             (
                 History::FormattedToJoin,
-                "fails fails joins joins joins fails joins static",
+                "fails fails joins joins fails joins static",
             ),
             (
                 History::Standalone,
-                "alone alone alone fails fails alone alone static",
+                "alone alone fails fails alone alone static",
             ),
             (
                 History::StaticQuorum,
-                "fails fails joins joins joins fails joins static",
+                "fails fails joins joins fails joins static",
             ),
-            (
-                dynamic(true),
-                "alone alone alone alone alone alone alone static",
-            ),
-            (
-                dynamic(false),
-                "joins joins joins joins joins joins joins static",
-            ),
+            (dynamic(true), "alone alone alone alone alone alone static"),
+            (dynamic(false), "joins joins joins joins joins joins static"),
         ] {
             let found = configurations.map(|configured| outcome(history, configured, true));
             assert_eq!(found.join(" "), expected, "{history:?}");
@@ -369,7 +274,6 @@ mod tests {
         assert_eq!(outcome(History::FormattedWithoutVoters, "", false), "alone");
         assert_eq!(outcome(History::Standalone, "other", false), "alone");
         assert_eq!(outcome(History::FormattedToJoin, "", false), "fails");
-        assert_eq!(outcome(NEW, "other", false), "fails");
     }
 
     #[test]

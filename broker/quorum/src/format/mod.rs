@@ -3,7 +3,6 @@
 
 pub mod bootstrap;
 pub mod data_dirs;
-pub mod first_quorum;
 pub mod initial_quorum;
-pub(crate) mod location;
+pub mod location;
 pub mod meta_properties;

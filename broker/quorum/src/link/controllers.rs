@@ -12,7 +12,7 @@ use config::cluster::ControllerAddress;
 use futures_lite::future;
 use host::process_metrics::ProcessMetric;
 use host::resolver::{report_connection, resolve};
-use metadata::image::{BrokerEndpoint, ClusterImage};
+use metadata::image::ClusterImage;
 use protocol::codec::Request;
 use protocol::messages::{BrokerRegistrationRequest, MetadataRequest};
 use runtime::event::Event;
@@ -275,17 +275,6 @@ impl Controllers {
             return Err(CallError::BrokerListener(connection.address()));
         }
         Ok(connection)
-    }
-
-    /// Connects to a broker's inter-broker listener.
-    pub(super) async fn connect_to_broker(
-        &self,
-        endpoint: &BrokerEndpoint,
-    ) -> Result<Connection, CallError> {
-        let security = self.security.load().to_brokers.clone();
-        let security = security.map_err(CallError::Security)?;
-        self.connect_with(None, &endpoint.host, endpoint.port, &security)
-            .await
     }
 
     fn controller_security(&self) -> Result<Security, CallError> {

@@ -33,21 +33,15 @@ pub(super) fn identify(
     })
 }
 
-/// Writes `meta.properties` if the directory has none.
-pub(super) fn store_if_new(data_dir: &Path, identity: &MetaProperties) -> Result<(), JoinError> {
-    if MetaProperties::load(data_dir)?.is_none() {
-        identity.store(data_dir)?;
-    }
-    Ok(())
-}
-
 fn load_or_create(
     data_dir: &Path,
     node_id: i32,
     cluster_id: &str,
 ) -> Result<MetaProperties, JoinError> {
     let identity = identify(data_dir, node_id, cluster_id)?;
-    store_if_new(data_dir, &identity)?;
+    if MetaProperties::load(data_dir)?.is_none() {
+        identity.store(data_dir)?;
+    }
     Ok(identity)
 }
 

@@ -58,8 +58,7 @@ impl RequestError {
 fn other_cluster(state: &LinkState, (host, port): &Address) -> String {
     format!(
         "the controller at {host}:{port} has another cluster id than this node's {} (INCONSISTENT_CLUSTER_ID); on the node \
-         that is new, set cluster.id to the id that `millrace cluster status` prints, and empty its directories. Without \
-         cluster.id, an unformatted node derives the id from controller.quorum.voters, which must never have changed",
+         that is new, empty the directories and format them with the id that `millrace cluster status` prints",
         state.identity.cluster_id
     )
 }

@@ -92,7 +92,7 @@ pub enum JoinError {
     Timeout { seconds: u64, reason: String },
     #[error(
         "{} belongs to cluster {local}, and the controllers are of cluster {remote}: set the addresses of its own \
-         controllers, or give this broker an empty directory (log.dirs)", directory.display()
+         controllers, or empty its directories and format them with their id", directory.display()
     )]
     OtherCluster {
         directory: PathBuf,
@@ -111,7 +111,7 @@ pub enum JoinError {
 
 fn rejection_remedy(code: ErrorCode) -> &'static str {
     if code == ErrorCode::InconsistentClusterId {
-        "set the addresses of its own controllers, or give it an empty directory (log.dirs)"
+        "set the addresses of its own controllers, or empty its directories and format them with their cluster id"
     } else if code == ErrorCode::UnsupportedVersion {
         "the cluster has a feature level that this version of Millrace does not support; see kafka-features describe"
     } else {
@@ -479,7 +479,6 @@ async fn register(
             );
         }
     }
-    identity::store_if_new(&options.data_dir, &state.identity)?;
     identity::assign_directory_ids(&options.dirs, &state.identity);
     let online = ids(&options.dirs, |dir| !dir.is_offline());
     let has_lost = online.len() == options.dirs.len()

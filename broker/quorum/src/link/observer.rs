@@ -38,7 +38,7 @@ pub(super) enum FetchError {
     Rejected(Option<ErrorCode>),
     #[error(
         "it has another cluster id than this broker's directory (INCONSISTENT_CLUSTER_ID): set the addresses of the broker's \
-         own controllers, or give it an empty directory (log.dirs)"
+         own controllers, or empty its directories and format them with their cluster id"
     )]
     OtherCluster,
     #[error("the response has no metadata partition")]

@@ -56,7 +56,6 @@ fn options(data_dir: &Path) -> ControlOptions {
         listeners: Vec::new(),
         listener: String::from("CONTROLLER"),
         configured: Vec::new(),
-        auto_joins: false,
         timeouts: QuorumTimeouts {
             election: second,
             fetch: second,

@@ -134,6 +134,12 @@ pub(crate) struct ConfigArguments {
 pub(crate) enum StorageCommand {
     /// Format a node's log directories and set the initial controllers of a new cluster
     Format(FormatArguments),
+    /// For startup scripts: format a standalone node whose log directories are all empty, and fail if
+    /// the node is still not formatted. Takes the arguments of `start`
+    #[command(
+        after_help = "An empty directory may be a disk that is not mounted, so run this only where a node is known to be new, or its volumes cannot be missing."
+    )]
+    FormatIfNew(FormatIfNewArguments),
     /// Show the cluster, node and directory ids of the log directories
     Info {
         /// Configuration file of the node
@@ -144,6 +150,16 @@ pub(crate) enum StorageCommand {
     RandomUuid,
     #[command(flatten)]
     Release(crate::kafka_scripts::releases::ReleaseCommand),
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct FormatIfNewArguments {
+    #[command(flatten)]
+    pub(crate) start: StartArguments,
+    /// Also format any other node that has a cluster.id. A controller of a dynamic quorum then joins
+    /// its bootstrap servers
+    #[arg(long)]
+    pub(crate) any_with_cluster_id: bool,
 }
 
 /// The options of `kafka-storage.sh format`.
@@ -183,6 +199,9 @@ pub(crate) struct FormatArguments {
     /// and contains the password; may be repeated
     #[arg(long, value_name = "MECHANISM=DIR", value_parser = crate::text::pair)]
     pub(crate) add_scram_from: Vec<(String, String)>,
+    /// Override a setting, as for `start`; may be repeated
+    #[arg(long = "override", value_name = "NAME=VALUE", value_parser = parse_override)]
+    pub(crate) overrides: Vec<(String, String)>,
 }
 
 impl StartArguments {

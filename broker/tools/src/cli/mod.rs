@@ -137,8 +137,10 @@ fn run_broker(
             "running as root in the data directory of another user; run chown -R on it before that user starts the node"
         );
     }
-    let _marker = server::mark_as_node(&settings);
-    let result = start(settings);
+    let result = storage::check_formatted(&settings, arguments).and_then(|()| {
+        let _marker = server::mark_as_node(&settings);
+        start(settings)
+    });
     drop(log);
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -3,6 +3,7 @@
 import pytest
 
 from harness import wait_until
+from harness.node import CLUSTER_ID
 from tests.manual.securing import steps
 from tests.manual.securing.application import PARTITIONS, TOPIC, Application
 from tests.manual.securing.checks import check_leader_addresses, check_secured, decoys
@@ -34,8 +35,9 @@ def start_plaintext_cluster(site, is_static):
     for server in site.servers:
         server.configure(PLAINTEXT_NODE + (STATIC_QUORUM if is_static else DYNAMIC_QUORUM))
     if is_static:
-        for node in site.cluster.nodes:
-            node.spawn()
+        for server in site.servers:
+            server.run(f"millrace storage format --config /etc/millrace/server.properties --cluster-id {CLUSTER_ID}")
+            server.node.spawn()
     else:
         steps.format_and_start(site, controller_port=9093)
     for node in site.cluster.nodes:

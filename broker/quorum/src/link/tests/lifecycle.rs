@@ -10,6 +10,7 @@ use config::layers::Layers;
 use metadata::image::BrokerEndpoint;
 use protocol::api_key::ApiKey;
 use protocol::messages::{CreatableTopic, CreateTopicsRequest};
+use protocol::types::Uuid;
 use runtime::clock;
 use runtime::ring::RingOptions;
 use security::principal::{Caller, Principal, Requester};
@@ -17,6 +18,7 @@ use security::principal::{Caller, Principal, Requester};
 use super::super::{JoinError, LifecycleManager, LinkOptions, UnmetRequirement, clean_shutdown};
 use super::mock_controller::{InjectedFault, MockController};
 use crate::active::request::{ControlRequest, ControlResponse};
+use crate::format::meta_properties::MetaProperties;
 use crate::tests::configured;
 
 const FEATURES: [(&str, i16); 1] = [("metadata.version", 30)];
@@ -31,6 +33,12 @@ fn client() -> Option<Box<Requester>> {
 }
 
 fn options(data_dir: &Path, port: u16) -> LinkOptions {
+    let identity = MetaProperties {
+        cluster_id: String::from("c"),
+        node_id: 2,
+        directory_id: Uuid::from_u128(1000),
+    };
+    identity.store(data_dir).unwrap();
     LinkOptions {
         dirs: [host::log_dir::LogDir::new(data_dir)].into(),
         liveness: Default::default(),

@@ -40,7 +40,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &CheckArguments) -> Result<u
         .filter(|finding| finding.level == Level::Blocker)
         .count();
     write_output(&if arguments.json {
-        json(&findings, &files)
+        json(&findings, &files, arguments.output.as_deref())
     } else {
         text(&findings, blockers, &files, arguments.output.as_deref())
     })?;
@@ -75,7 +75,7 @@ fn row(finding: &Finding) -> Row {
         .with("detail", finding.detail.as_str())
 }
 
-fn json(findings: &[Finding], files: &[NodeFile]) -> String {
+fn json(findings: &[Finding], files: &[NodeFile], directory: Option<&Path>) -> String {
     let files = files.iter().map(|file| {
         Row::new("properties")
             .with("file", file.name())
@@ -83,6 +83,7 @@ fn json(findings: &[Finding], files: &[NodeFile]) -> String {
             .with("node_id", file.node_id)
             .with("replaces", file.replaces)
             .with("text", file.text())
+            .with("format_command", file.format_command(directory))
     });
     findings
         .iter()
@@ -106,6 +107,13 @@ fn text(
             parts.push(files.iter().map(line).collect());
         }
         None => parts.extend(files.iter().map(NodeFile::text)),
+    }
+    if !files.is_empty() {
+        let commands = files.iter().map(|file| file.format_command(directory));
+        parts.push(format!(
+            "Complete each file, and format its node before the first startup:\n    {}\n",
+            join(commands, "\n    ")
+        ));
     }
     parts.push(match blockers {
         0 => String::from("Nothing blocks the migration.\n"),

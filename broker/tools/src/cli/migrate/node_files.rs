@@ -1,12 +1,14 @@
 //! Derives the `server.properties` of the Millrace nodes from the configs of the Apache Kafka brokers. Pure.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 use admin::text::join;
 use config::listeners::Endpoint;
 
 use super::settings::carried_over;
 use super::survey::{KafkaBroker, Survey, Values, elements};
+use crate::cli::storage::format_command;
 
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
@@ -132,6 +134,15 @@ impl NodeFile {
 
     pub(super) fn name(&self) -> String {
         format!("{}-{}.properties", self.role, self.node_id)
+    }
+
+    /// The command that formats the node, if its file is in `directory`.
+    pub(super) fn format_command(&self, directory: Option<&Path>) -> String {
+        let file = directory.unwrap_or(Path::new("")).join(self.name());
+        // The file has the cluster id.
+        let joins = self.role == "controller" && !self.values.contains_key(VOTERS);
+        let option = joins.then(|| String::from("--no-initial-controllers"));
+        format_command(Some(&file), option.as_slice())
     }
 
     pub(super) fn text(&self) -> String {

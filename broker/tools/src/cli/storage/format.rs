@@ -18,14 +18,13 @@ use metadata::uuid::random_id;
 use protocol::releases::name_of;
 use protocol::types::Uuid;
 use quorum::format::bootstrap::{BootstrapMetadata, Intent};
-use quorum::format::data_dirs;
-use quorum::format::first_quorum::first_quorum;
-use quorum::format::initial_quorum::History;
 use quorum::format::meta_properties::MetaProperties;
+use quorum::format::{data_dirs, location};
 use quorum::log::voters::{uuid_of, voter};
 use quorum::node_options::controller_endpoints;
 use raft::{Quorum, Voter, VoterSet};
 
+use super::unformatted::check_name;
 use super::{directories, initial_controllers, password_files, scram};
 use crate::cli::arguments::FormatArguments;
 
@@ -34,11 +33,7 @@ const SCRAM_LEVEL: i16 = 11;
 
 /// Formats the unformatted directories and returns the text to print.
 pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow::Result<String> {
-    if settings.cluster.has_controller {
-        data_dirs::check(&settings.data_dir, &settings.metadata_dir)?
-    } else {
-        data_dirs::check_broker_only(&settings.data_dir)?
-    }
+    data_dirs::check_all(settings)?;
     let bootstrap = Bootstrap::new(settings, arguments)?;
     let mut cluster_id = arguments.cluster_id.clone();
     let mut unformatted = Vec::new();
@@ -67,7 +62,11 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
             "All of the log directories are already formatted.\n",
         ));
     }
-    let has_others = bootstrap.has_explicit_quorum || !settings.cluster.has_controller;
+    unformatted.iter().try_for_each(|path| check_name(path))?;
+    let is_static = settings.cluster.has_static_voters();
+    let has_others = bootstrap.has_explicit_quorum
+        || !settings.cluster.has_controller
+        || (is_static && !location::is_alone(settings));
     let cluster_id = match cluster_id.or_else(|| settings.cluster_id.clone()) {
         Some(id) => id,
         None if has_others => {
@@ -255,10 +254,13 @@ fn initial_voters(
         }
         // Without an option there is nothing to decide for a formatted metadata directory.
         None if MetaProperties::load(&settings.metadata_dir)?.is_some() => return Ok(None),
+        None if !location::is_alone(settings) => bail!(
+            "controller.quorum.bootstrap.servers names other nodes: pass --no-initial-controllers to join their cluster, or \
+             --initial-controllers or --standalone to create one"
+        ),
         None => {
-            let history = History::Unformatted { auto_joins: false };
-            let quorum = first_quorum(settings, own, &BootstrapMetadata::default(), history)?;
-            return Ok(Some(quorum).filter(|quorum| quorum.kraft_version > 0));
+            data_dirs::check_unused(settings)?;
+            VoterSet::new([own.clone()])
         }
     };
     // The voters are not recorded if the node has no controller listener.

@@ -1,10 +1,10 @@
 //! `millrace storage`: formats log directories and shows their ids, like `kafka-storage.sh`. Shell.
-//! A standalone node needs no formatting, because it formats its directories at first startup.
 
 mod format;
 mod initial_controllers;
 mod password_files;
 mod scram;
+mod unformatted;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ use quorum::format::data_dirs;
 use quorum::format::meta_properties::MetaProperties;
 
 pub(super) use self::format::format;
+pub(super) use self::unformatted::{check_formatted, format_command};
 use super::arguments::{FormatArguments, StartArguments, StorageCommand};
 use super::{FAILED, configure_like_service, fail, fail_invalid_config, print};
 
@@ -33,31 +34,36 @@ const IMAGE_CONFIG_FILES: [&str; 3] = [
 const IMAGE_DATA_DIR: &str = "/var/lib/kafka/data";
 
 pub(super) fn run(command: &StorageCommand) -> ExitCode {
-    let (config, work): (_, Work<'_>) = match command {
-        StorageCommand::RandomUuid => {
-            return print(&format!("{}\n", random_id(&mut random_source())));
-        }
-        StorageCommand::Release(command) => {
-            return match command.text() {
-                Ok(text) => print(&text),
-                Err(error) => fail(&error.to_string(), FAILED),
+    match command {
+        StorageCommand::RandomUuid => print(&format!("{}\n", random_id(&mut random_source()))),
+        StorageCommand::Release(command) => match command.text() {
+            Ok(text) => print(&text),
+            Err(error) => fail(&error.to_string(), FAILED),
+        },
+        StorageCommand::Info { config } => {
+            let start = StartArguments {
+                file: config.clone(),
+                ..StartArguments::default()
             };
+            run_with(start, &|settings| info(&directories(settings)))
         }
-        StorageCommand::Info { config } => (config, &|settings| info(&directories(settings))),
-        StorageCommand::Format(arguments) => (&arguments.config, &|settings| {
-            format(settings, arguments).map(Report::success)
+        StorageCommand::Format(arguments) => {
+            if let Some(file) = arguments.config.as_deref().filter(|file| !file.exists()) {
+                return format_without_file(file, arguments);
+            }
+            let start = StartArguments {
+                file: arguments.config.clone(),
+                overrides: arguments.overrides.clone(),
+                ..StartArguments::default()
+            };
+            run_with(start, &|settings| {
+                format(settings, arguments).map(Report::success)
+            })
+        }
+        StorageCommand::FormatIfNew(arguments) => run_with(arguments.start.clone(), &|settings| {
+            unformatted::format_if_new(settings, arguments).map(Report::success)
         }),
-    };
-    if let StorageCommand::Format(arguments) = command
-        && let Some(file) = config.as_deref().filter(|file| !file.exists())
-    {
-        return format_without_file(file, arguments);
     }
-    let start = StartArguments {
-        file: config.clone(),
-        ..StartArguments::default()
-    };
-    run_with(start, work)
 }
 
 fn run_with(start: StartArguments, work: Work<'_>) -> ExitCode {
@@ -78,7 +84,7 @@ fn run_with(start: StartArguments, work: Work<'_>) -> ExitCode {
     }
 }
 
-/// Only a file of Kafka's images may be missing. A call without bootstrap options then does nothing, because the first
+/// Only a file of Kafka's images may be missing. A call without bootstrap options then does nothing, because the image's
 /// startup does the same, and some scripts write their configuration only afterwards. Any other call needs the node's
 /// settings in the environment.
 fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
@@ -88,11 +94,14 @@ fn format_without_file(file: &Path, arguments: &FormatArguments) -> ExitCode {
     }
     if !format::has_bootstrap_options(arguments) {
         return print(&format!(
-            "Nothing was formatted, because {missing}. The first startup formats the log directories, with the \
-             cluster id in CLUSTER_ID or --override cluster.id=ID.\n"
+            "Nothing was formatted, because {missing}. The image formats the log directories when it starts, with \
+             the cluster id in CLUSTER_ID; only a standalone node needs none.\n"
         ));
     }
-    let mut start = StartArguments::default();
+    let mut start = StartArguments {
+        overrides: arguments.overrides.clone(),
+        ..StartArguments::default()
+    };
     if Path::new(IMAGE_DATA_DIR).is_dir() {
         let default = (String::from("log.dir"), IMAGE_DATA_DIR.to_owned());
         start.defaults.push(default);
