@@ -19,8 +19,9 @@
 //! A partition that is removed and immediately listed again has been truncated, which invalidates
 //! the notes that the last startup kept for it.
 //!
-//! A partition that has moved between shards has lines in several files, which have no order. If one
-//! of them ends by listing it and another by removing it, it is listed if it has files.
+//! A partition that has moved between shards has lines in several files, which have no order. But
+//! they were written alternately, so if one file ends by listing it and another by removing it, it is
+//! listed if it has more listings than removals. It is also listed then if it has files.
 //!
 //! An invalid line was torn by a power failure or is corrupt. Startup then lists the partitions
 //! that it finds on disk in addition to the valid lines. It does the same if the file is missing,
@@ -94,11 +95,21 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
     (format!("{line}\n") == self::line(change, &id)).then_some((change, id))
 }
 
-/// A shard's file without the partitions that it removes and that no other file lists.
+/// Which other files may have lines of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OtherFiles {
+    None,
+    OfStartup,
+    OfShards,
+}
+
+/// A shard's file without the lines that later ones cancel.
 #[derive(Debug, Default)]
 pub(crate) struct CompactedFile<'a> {
     removed: BTreeMap<PartitionId, &'a str>,
     listed: BTreeMap<PartitionId, &'a str>,
+    /// All lines of the partitions that came from other shards, because startup counts them.
+    adopted: String,
 }
 
 impl<'a> CompactedFile<'a> {
@@ -106,15 +117,18 @@ impl<'a> CompactedFile<'a> {
     pub(crate) fn add(
         &mut self,
         line: &'a str,
-        is_in_other_file: impl Fn(PartitionId) -> bool,
+        other_files: impl Fn(PartitionId) -> OtherFiles,
     ) -> Option<()> {
         let (change, id) = parse(line.strip_suffix('\n')?)?;
         let id = id.partition_id();
-        if change == Change::Listed {
+        let other_files = other_files(id);
+        if other_files == OtherFiles::OfShards {
+            self.adopted.push_str(line);
+        } else if change == Change::Listed {
             self.listed.insert(id, line);
         } else {
             self.listed.remove(&id);
-            if is_in_other_file(id) {
+            if other_files == OtherFiles::OfStartup {
                 self.removed.insert(id, line);
             }
         }
@@ -125,6 +139,7 @@ impl<'a> CompactedFile<'a> {
         self.removed
             .into_values()
             .chain(self.listed.into_values())
+            .chain([self.adopted.as_str()])
             .collect()
     }
 }
@@ -137,7 +152,9 @@ pub(crate) struct Inventory {
     pub(crate) removed: BTreeSet<PartitionId>,
     /// The last change of each partition in the shards' files so far.
     last_changes: BTreeMap<PartitionId, Change>,
-    /// Partitions on which the files of two shards disagree. They are not listed.
+    /// The listings minus the removals of each partition in those files, and one more if it was listed before them.
+    balances: BTreeMap<PartitionId, i64>,
+    /// Partitions for which the files of two shards end with different changes. Their balances decide.
     pub(crate) disputed: BTreeSet<PartitionId>,
 }
 
@@ -162,18 +179,29 @@ impl Inventory {
     /// Like [`Self::add_lines`], for the file of a shard. The result does not depend on the order of these files.
     pub(crate) fn add_shard_lines(&mut self, file: &[u8]) -> bool {
         let text = String::from_utf8_lossy(file);
-        let changes = text.lines().filter_map(parse);
-        let last: BTreeMap<_, _> = changes
-            .map(|(change, id)| (id.partition_id(), change))
-            .collect();
-        for (id, change) in last {
+        let mut last = BTreeMap::new();
+        for (change, log) in text.lines().filter_map(parse) {
+            let id = log.partition_id();
+            let was_listed = self.listed.contains_key(&id);
+            *self.balances.entry(id).or_insert(was_listed.into()) += match change {
+                Change::Listed => 1,
+                Change::Removed => -1,
+            };
+            last.insert(id, (change, log));
+        }
+        let is_whole = self.add_lines(file);
+        for (id, (change, log)) in last {
             if *self.last_changes.entry(id).or_insert(change) != change {
                 self.disputed.insert(id);
             }
-        }
-        let is_whole = self.add_lines(file);
-        for id in &self.disputed {
-            self.listed.remove(id);
+            if !self.disputed.contains(&id) {
+                continue;
+            }
+            if self.balances[&id] > 0 {
+                self.list(&log);
+            } else {
+                self.listed.remove(&id);
+            }
         }
         is_whole
     }
@@ -205,10 +233,10 @@ mod tests {
 
     use super::*;
 
-    fn compacted(file: &str, is_in_other_file: fn(PartitionId) -> bool) -> Option<String> {
+    fn compacted(file: &str, other_files: fn(PartitionId) -> OtherFiles) -> Option<String> {
         let mut compacted = CompactedFile::default();
         for line in file.split_inclusive('\n') {
-            compacted.add(line, is_in_other_file)?;
+            compacted.add(line, other_files)?;
         }
         Some(compacted.into_text())
     }
@@ -236,8 +264,13 @@ mod tests {
             (Removed, 2),
         ]);
         let left = text(&[(Removed, 0), (Removed, 1), (Listed, 0), (Listed, 3)]);
-        assert_eq!(compacted(&file, |id| id.index < 2), Some(left));
-        assert_eq!(compacted(file.trim_end(), |_| false), None);
+        let first_two_at_startup = |id: PartitionId| match id.index {
+            0 | 1 => OtherFiles::OfStartup,
+            _ => OtherFiles::None,
+        };
+        assert_eq!(compacted(&file, first_two_at_startup), Some(left));
+        assert_eq!(compacted(file.trim_end(), |_| OtherFiles::None), None);
+        assert_eq!(compacted(&file, |_| OtherFiles::OfShards), Some(file));
     }
 
     fn id(partition: i32) -> LogId {

@@ -13,7 +13,7 @@ use async_lock::Semaphore;
 use protocol::partition_id::PartitionId;
 
 use super::Store;
-use crate::inventory::{Change, CompactedFile, ListedPartition, line, shard_path};
+use crate::inventory::{Change, CompactedFile, ListedPartition, OtherFiles, line, shard_path};
 use crate::log::LogId;
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::log::writing::disk::write_file_over;
@@ -60,6 +60,16 @@ impl ShardInventory {
     fn at_startup(&self, id: PartitionId) -> Option<&ListedPartition> {
         let at = self.found.binary_search_by_key(&id, |listed| listed.id);
         Some(&self.found[at.ok()?])
+    }
+
+    fn other_files(&self, id: PartitionId) -> OtherFiles {
+        if self.adopted.borrow().contains(&id) {
+            OtherFiles::OfShards
+        } else if self.at_startup(id).is_some() {
+            OtherFiles::OfStartup
+        } else {
+            OtherFiles::None
+        }
     }
 
     fn add_waiting(&self, id: &LogId, line: &str) {
@@ -194,11 +204,12 @@ impl Store {
         let _writing = inventory.writing.acquire().await;
         let path = shard_path(&self.options.data_dir, self.options.shard);
         let file = self.ring.read_file(&path)?;
-        let is_in_other_file =
-            |id| inventory.at_startup(id).is_some() || inventory.adopted.borrow().contains(&id);
         let (file, mut compacted) = (String::from_utf8_lossy(&file), CompactedFile::default());
         for (number, line) in (1..).zip(file.split_inclusive('\n')) {
-            if compacted.add(line, is_in_other_file).is_none() {
+            if compacted
+                .add(line, |id| inventory.other_files(id))
+                .is_none()
+            {
                 return Ok(());
             }
             if number % LINES_PER_YIELD == 0 {

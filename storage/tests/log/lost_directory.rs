@@ -163,6 +163,38 @@ fn a_missing_or_corrupt_inventory_is_rebuilt_from_the_directories() {
     }
 }
 
+/// The shards write the lines of one partition as it moves between them, and its directory is gone at the next startup.
+#[test]
+fn a_directory_is_lost_if_its_latest_line_lists_it_whichever_shard_wrote_that() {
+    const SHARDS: usize = 3;
+    const LINES: u32 = 3;
+    let source = tempfile::tempdir().unwrap();
+    fill(source.path(), 0, 0..1, true);
+    run(source.path(), Setup::default(), async |broker| {
+        open(&broker, 0).await.unwrap().delete().await.unwrap();
+    });
+    let [listing, removal] = ["inventory", "inventory.0"]
+        .map(|name| fs::read_to_string(source.path().join(name)).unwrap());
+    for was_listed in [false, true] {
+        for writers in 0..SHARDS.pow(LINES) {
+            let dir = tempfile::tempdir().unwrap();
+            let at_startup = if was_listed { listing.as_str() } else { "" };
+            fs::write(dir.path().join("inventory"), at_startup).unwrap();
+            let (mut is_listed, mut files) = (was_listed, [const { String::new() }; SHARDS]);
+            for line in 0..LINES {
+                is_listed = !is_listed;
+                let file = &mut files[writers / SHARDS.pow(line) % SHARDS];
+                file.push_str(if is_listed { &listing } else { &removal });
+            }
+            for (shard, file) in files.iter().enumerate() {
+                fs::write(dir.path().join(format!("inventory.{shard}")), file).unwrap();
+            }
+            let expected = Vec::from_iter(is_listed.then_some(0));
+            assert_eq!(offline_partitions(dir.path()), expected, "{files:?}");
+        }
+    }
+}
+
 #[test]
 fn a_deleted_partition_is_not_reported_as_lost() {
     let dir = tempfile::tempdir().unwrap();
