@@ -9,6 +9,7 @@ from cryptography import x509
 from tests.security.chain_builder import Spec
 from tests.security.chain_cases import AUTHORITY, CA, HOST, LEAF, UNKNOWN, Case, address, constrained, named, policies
 
+VIOLATION = "violates the name constraints"
 ANY_POLICY = "2.5.29.32.0"
 # From the policy 1.2.3 to 1.2.4.
 MAPPING = x509.UnrecognizedExtension(x509.ObjectIdentifier("2.5.29.33"), bytes.fromhex("300a300806022a0306022a04"))
@@ -41,7 +42,6 @@ def name_constraints() -> Iterator[Case]:
         (network, named(subject="CN=10.1"), True),
         (network, named(subject="CN=11.1"), False),
         (domain, named(x509.DNSName("*.example.test")), True),
-        (x509.DNSName(HOST), named(x509.DNSName("*.kafka.example.test")), False),
         (uri, named(x509.UniformResourceIdentifier("a://u@a.example.test:1")), True),
         (uri, named(x509.UniformResourceIdentifier("a://[::1]")), False),
         (x509.RegisteredID(UNKNOWN.oid), named(x509.RegisteredID(UNKNOWN.oid)), True),
@@ -72,7 +72,13 @@ def name_constraints() -> Iterator[Case]:
     yield Case("constrained root, inside", [ca, named(x509.DNSName(HOST))], True)
     yield Case("constrained root, outside", [ca, outside], True)
     yield Case("constrained intermediate in the trust store, outside", [AUTHORITY, ca, outside], True, trusted=[0, 1])
-    yield Case("wildcard common name, outside", [AUTHORITY, ca, named(subject="CN=*.other.test")], True)
+    yield Case("wildcard common name, inside", [AUTHORITY, ca, named(subject="CN=*.example.test")], True)
+    yield Case("wildcard common name, outside", [AUTHORITY, ca, named(subject="CN=*.other.test")], True, VIOLATION)
+    host, wildcard = x509.DNSName(HOST), named(x509.DNSName("*.kafka.example.test"))
+    yield Case("wildcard for a permitted host", [AUTHORITY, constrained([host]), wildcard], False)
+    yield Case("wildcard for an excluded host", [AUTHORITY, constrained(excluded=[host]), wildcard], True, VIOLATION)
+    above = named(x509.DNSName("*.example.test"))
+    yield Case("wildcard above an excluded host", [AUTHORITY, constrained(excluded=[host]), above], True)
     yield Case("a number as common name", [AUTHORITY, constrained([domain, network]), named(subject="CN=4711")], True)
     yield Case(
         "one of two names outside", [AUTHORITY, ca, named(x509.DNSName(HOST), x509.DNSName("other.test"))], False

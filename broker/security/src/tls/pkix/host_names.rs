@@ -51,7 +51,7 @@ pub(crate) fn check_host_name(
 }
 
 /// Wildcards count in the first label only, where each stands for any number of characters.
-fn matches_host(pattern: &str, host: &str) -> bool {
+pub(super) fn matches_host(pattern: &str, host: &str) -> bool {
     if !is_host_name(&pattern.replace('*', "x")) {
         return false;
     }

@@ -8,6 +8,7 @@ use x509_parser::extensions::{GeneralName, GeneralSubtree, ParsedExtension};
 use super::certificate::{Certificate, extension};
 use super::encoding::contents;
 use super::general_names::{is_well_formed_base, parse_address, resembles_host, uri_host};
+use super::host_names::matches_host;
 use super::subtrees::{self, Subtrees, is_same_type, is_within_any};
 use crate::tls::subject::text_of;
 
@@ -129,8 +130,9 @@ impl<'a> Constraints<'a> {
             Some(_) if !common_name.contains(['.', ':']) => true,
             Some(IpAddr::V4(ip)) => allow_unless_replaced(&GeneralName::IPAddress(&ip.octets())),
             Some(IpAddr::V6(ip)) => allow_unless_replaced(&GeneralName::IPAddress(&ip.octets())),
+            // Java ignores a wildcard here, although it matches hosts with it.
             None => {
-                !resembles_host(&common_name)
+                !resembles_host(&common_name.replace('*', "x"))
                     || allow_unless_replaced(&GeneralName::DNSName(&common_name))
             }
         };
@@ -152,8 +154,17 @@ impl<'a> Constraints<'a> {
         let is_within = |bases: &[&GeneralName<'_>]| is_within_any(compared.as_ref()?, bases);
         let mut permitted = self.permitted.iter().chain([&self.combined]);
         (!has_type(&self.excluded) || is_within(&self.excluded) == Some(false))
+            && !self.excluded.iter().any(|base| is_wildcard_for(name, base))
             && permitted.all(|bases| !has_type(bases) || is_within(bases) == Some(true))
     }
+}
+
+/// Java compares a wildcard as text, so that it can stand for an excluded host.
+fn is_wildcard_for(name: &GeneralName<'_>, base: &GeneralName<'_>) -> bool {
+    let (GeneralName::DNSName(pattern), GeneralName::DNSName(host)) = (name, base) else {
+        return false;
+    };
+    pattern.contains('*') && !host.starts_with('.') && matches_host(pattern, host)
 }
 
 fn bases<'a>(subtrees: Option<&'a [GeneralSubtree<'a>]>) -> Subtrees<'a> {
