@@ -27,6 +27,10 @@ impl ScramCredentialsImage {
         self.users.get(user)?.get(&mechanism)
     }
 
+    pub fn has_user(&self, user: &str) -> bool {
+        self.users.get(user).is_some()
+    }
+
     pub(crate) fn set(&mut self, record: &UserScramCredentialRecord) {
         // The fields of a record share the buffer of the whole log segment or snapshot that it was read from.
         let credential = ScramCredential {

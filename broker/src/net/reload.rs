@@ -1,5 +1,5 @@
 //! Reloads keys, certificates and PLAIN users while the broker runs: after `kafka-configs`, and when a file has changed.
-//! Open connections keep what they have. It also warns of certificates that expire soon. Shell; a task of the shard that accepts.
+//! Open connections keep their keys. It also warns of certificates that expire soon. Shell; a task of the shard that accepts.
 
 use std::cell::Cell;
 use std::io;

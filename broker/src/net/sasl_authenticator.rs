@@ -80,6 +80,7 @@ impl SaslAuthenticator {
             }
             Ok(Step::Authenticated(reply, principal)) => {
                 connection.set_principal(principal);
+                (connection.credential).replace(self.session.credential().cloned());
                 if !std::mem::replace(&mut self.has_authenticated, true) {
                     connection.count_authentication();
                 }

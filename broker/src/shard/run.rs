@@ -335,7 +335,7 @@ async fn sync_relaxed_logs(shard: &Shard) {
     }
 }
 
-/// Closes idle connections and, when request memory is stuck, those that hold it and send too slowly.
+/// Closes idle connections, those of deleted users and, when request memory is stuck, those that hold it and send too slowly.
 async fn sweep(shard: Rc<Shard>) {
     let idle_max = shard.settings.limits.connection_idle_max;
     loop {

@@ -26,6 +26,11 @@ impl Users {
         Self(users.collect())
     }
 
+    #[must_use]
+    pub fn contains(&self, user: &str) -> bool {
+        self.0.contains_key(user)
+    }
+
     /// Authenticates a client's message and returns the user name.
     ///
     /// # Errors

@@ -12,6 +12,7 @@ use sasl::{Denied, Mechanism, Secret, bearer};
 
 use super::jwks::UNKNOWN_KEY;
 use super::server_config::Verifier;
+use super::stored_credential::StoredCredential;
 use crate::delegation_token::is_expired;
 use crate::kerberos::KerberosServer;
 use crate::principal::{Principal, kind_and_name};
@@ -31,6 +32,7 @@ pub(super) struct Identity {
     pub(super) principal: Principal,
     /// When the credential expires, if it does.
     pub(super) expires_ms: Option<i64>,
+    pub(super) credential: Option<StoredCredential>,
 }
 
 /// The message that the server expects next.
@@ -59,17 +61,21 @@ impl SaslExchange {
         message: &[u8],
         context: AuthenticationContext<'_>,
     ) -> Result<(Vec<u8>, Progress), Denied> {
-        let authenticated = |user: &str, expires_ms| {
+        let authenticated = |user: &str, expires_ms, credential| {
             Ok((
                 Vec::new(),
                 Progress::Authenticated(Identity {
                     principal: Principal::named(user),
                     expires_ms,
+                    credential,
                 }),
             ))
         };
         match (self, verifier) {
-            (Self::First, Verifier::Plain(users)) => authenticated(users.check(message)?, None),
+            (Self::First, Verifier::Plain(users)) => {
+                let user = users.check(message)?;
+                authenticated(user, None, Some(StoredCredential::PlainUser(user.into())))
+            }
             (Self::First, Verifier::Scram(scram)) => {
                 let greeting = Greeting::read(*scram, message)?;
                 let (credential, claimed) = credential(*scram, &greeting, context);
@@ -88,7 +94,7 @@ impl SaslExchange {
                 let keys = source.as_ref().map(|source| source.get());
                 match expected.check(token, keys.as_deref(), context.wall_ms) {
                     Ok((subject, ends)) if identity.is_empty() || identity == subject => {
-                        authenticated(&subject, Some(ends))
+                        authenticated(&subject, Some(ends), None)
                     }
                     Ok((subject, _)) => Err(Denied {
                         message: format!(
@@ -135,6 +141,7 @@ pub(super) fn kerberos_progress(
             let identity = Identity {
                 principal: Principal::named(&server.short_name(&principal).map_err(denied)?),
                 expires_ms: None,
+                credential: None,
             };
             Ok((Vec::new(), Progress::Authenticated(identity)))
         }
@@ -169,6 +176,7 @@ fn credential(
     let user = Identity {
         principal: Principal::named(name),
         expires_ms: None,
+        credential: Some(StoredCredential::ScramUser(name.into())),
     };
     if !greeting.is_token {
         let stored = context.image.scram_credentials.get(name, scram.code());
@@ -193,6 +201,7 @@ fn credential(
     let owner = Identity {
         principal: Principal::new(kind, owner, true),
         expires_ms: Some(token.expiration_timestamp),
+        credential: Some(StoredCredential::Token(name.into())),
     };
     (
         scram.credential(&salted, decoy.salt, decoy.iterations),

@@ -12,6 +12,7 @@ mod provider;
 mod refreshed;
 mod server_config;
 mod session;
+mod stored_credential;
 #[cfg(test)]
 mod tests;
 mod token_validation;
@@ -19,3 +20,4 @@ mod token_validation;
 pub use self::exchange::AuthenticationContext;
 pub use self::server_config::SaslServerConfig;
 pub use self::session::{AuthenticationError, Session, Step, encode_response};
+pub use self::stored_credential::StoredCredential;

@@ -23,6 +23,7 @@ use sasl::{Denied, Mechanism};
 
 use super::exchange::{AuthenticationContext, Identity, Progress, SaslExchange, kerberos_progress};
 use super::server_config::{EnabledMechanism, SaslServerConfig, Verifier};
+use super::stored_credential::StoredCredential;
 use crate::principal::Principal;
 
 /// A handshake within this time of the last re-authentication does not start another one.
@@ -101,6 +102,8 @@ pub struct Session {
     /// The mechanism and principal of the first authentication. A re-authentication must match
     /// them.
     first: Option<(Mechanism, Principal)>,
+    /// That of the latest authentication.
+    credential: Option<StoredCredential>,
     expires_at: Option<Duration>,
     reauth_allowed_from: Duration,
 }
@@ -118,6 +121,7 @@ impl Session {
                 has_sent_api_versions: false,
             },
             first: None,
+            credential: None,
             expires_at: None,
             reauth_allowed_from: Duration::ZERO,
         }
@@ -125,6 +129,10 @@ impl Session {
 
     pub fn is_open(&self) -> bool {
         matches!(self.state, State::Open)
+    }
+
+    pub fn credential(&self) -> Option<&StoredCredential> {
+        self.credential.as_ref()
     }
 
     /// The fast path: whether a frame can be served without a change of state.
@@ -373,6 +381,7 @@ impl Session {
             .into_iter()
             .chain(enabled.lifetime)
             .min();
+        self.credential.clone_from(&identity.credential);
         self.expires_at = lifetime.map(|lifetime| context.now + lifetime);
         self.state = State::Open;
         Ok(lifetime)

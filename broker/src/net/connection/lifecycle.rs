@@ -44,6 +44,7 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         peer,
         listener,
         principal: Principal::anonymous(),
+        credential: None,
         software: Default::default(),
         classifier: Classifier::new(role_of(shard, listener)),
         affinity: None,

@@ -22,6 +22,7 @@ use quorum::active::BrokerIdAndEpoch;
 use runtime::clock;
 use runtime::ring::Socket;
 use security::audit::one_line;
+use security::authentication::StoredCredential;
 use security::principal::{Caller, Principal};
 use tls::RecordError;
 
@@ -63,6 +64,7 @@ pub(crate) struct Connection {
     pub(crate) heartbeating_broker: Cell<Option<BrokerIdAndEpoch>>,
     /// Anonymous until a client certificate or SASL authenticates the connection.
     caller: RefCell<Rc<Caller>>,
+    pub(super) credential: RefCell<Option<StoredCredential>>,
     /// The deadline of the authentication in progress.
     authentication_deadline: Cell<Option<Duration>>,
     pub(crate) classifier: Classifier,
@@ -105,6 +107,7 @@ pub(super) struct Client {
     peer: SocketAddr,
     listener: usize,
     principal: Principal,
+    credential: Option<StoredCredential>,
     software: (String, String),
     classifier: Classifier,
     affinity: Option<Box<Affinity>>,
@@ -130,6 +133,7 @@ impl Connection {
             client_id: RefCell::default(),
             heartbeating_broker: Cell::new(None),
             caller: RefCell::new(Rc::new(Caller::new(client.principal, client.peer.ip()))),
+            credential: RefCell::new(client.credential),
             authentication_deadline: Cell::new(None),
             classifier: client.classifier,
             authorized_topics: AuthorizedTopics::default(),
@@ -160,6 +164,7 @@ impl Connection {
             peer: self.peer,
             listener: self.listener,
             principal: self.caller().principal.clone(),
+            credential: self.credential.borrow().clone(),
             software: self.client_software.borrow().clone(),
             classifier: self.classifier.clone(),
             affinity: self.affinity.borrow().clone(),
@@ -275,8 +280,18 @@ impl Connection {
         {
             return Some("authentication timed out");
         }
+        if self.has_revoked_credential() {
+            return Some("its user was deleted, or its delegation token has expired");
+        }
         let is_idle = idle_max.is_some_and(|idle_max| self.is_idle_for(idle_max, now));
         is_idle.then_some("idle for longer than connections.max.idle.ms")
+    }
+
+    fn has_revoked_credential(&self) -> bool {
+        self.credential.borrow().as_ref().is_some_and(|credential| {
+            let (security, image) = (self.shard.clients.security.load(), self.shard.image());
+            credential.is_revoked(&security, self.listener, &image, clock::now_ms())
+        })
     }
 
     pub(super) fn is_idle_for(&self, time: Duration, now: Duration) -> bool {

@@ -30,7 +30,7 @@ pub(crate) enum UserAction {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Delete a user's credentials; its ACLs, quotas and open connections remain
+    /// Delete a user's credentials; its ACLs and quotas remain
     Delete {
         name: String,
         /// Delete only the credential of this mechanism
