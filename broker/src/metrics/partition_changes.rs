@@ -4,9 +4,8 @@ use host::process_metrics::ProcessMetric;
 use metadata::delta::ImageChange;
 use metadata::image::ClusterImage;
 
-/// Counts ISR shrinks and expansions of the partitions that this broker leads and, on the active
-/// controller, unclean leader elections.
-pub(crate) fn count(before: &ClusterImage, change: &ImageChange, own: i32, is_active: bool) {
+/// Counts ISR shrinks and expansions of the partitions that this broker leads.
+pub(crate) fn count(before: &ClusterImage, change: &ImageChange, own: i32) {
     for (topic, index) in &change.partitions_changed {
         let before = before
             .topic_by_id(topic.id)
@@ -18,7 +17,5 @@ pub(crate) fn count(before: &ClusterImage, change: &ImageChange, own: i32, is_ac
             ProcessMetric::IsrShrinks.add(now.isr.len() < before.isr.len());
             ProcessMetric::IsrExpands.add(now.isr.len() > before.isr.len());
         }
-        ProcessMetric::UncleanElections
-            .add(is_active && now.leader_recovery_state > before.leader_recovery_state);
     }
 }

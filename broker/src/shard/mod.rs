@@ -360,10 +360,7 @@ impl Shard {
         crate::disks::assignment::image_changed(self, change);
         self.healing.wake();
         if self.index == ACCEPTOR {
-            let node_id = self.settings.node_id;
-            let is_active =
-                self.own_controller.as_ref().and_then(ControlHandle::leader) == Some(node_id);
-            partition_changes::count(&before, change, node_id, is_active);
+            partition_changes::count(&before, change, self.settings.node_id);
         }
         replication::image_changed(self, &before, change);
         coordinator_runtime::image_changed::<Groups>(self, change);

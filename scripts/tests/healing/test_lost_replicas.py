@@ -359,6 +359,7 @@ def test_an_only_replica_starts_on_an_empty_disk_only_after_an_unclean_election(
     start(node)
     assert leader_id(node, "t") == NO_LEADER
     cluster.admin.elect_leader("t", election=UNCLEAN)
+    assert cluster.controllers[0].metric("kafka_controller_controllerstats_uncleanleaderelections_total") == 1
     kcat.produce(node, "t", ["new"])
     stop(node)
     start(node)

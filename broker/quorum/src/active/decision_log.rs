@@ -1,7 +1,9 @@
 //! Logs why the active controller changes the metadata. Every node logs the changes themselves once they are
-//! committed. Shell.
+//! committed. It also counts the unclean elections. Shell.
 
 use controller::periodic_tasks::PeriodicTask;
+use host::process_metrics::ProcessMetric;
+use metadata::records::MetadataRecord;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use security::audit::one_line;
@@ -18,6 +20,14 @@ const NODE_APIS: [ApiKey; 6] = [
     ApiKey::AllocateProducerIds,
     ApiKey::AssignReplicasToDirs,
 ];
+
+/// The records are counted, because an image can contain both an election and the end of its leader's recovery.
+pub(super) fn count_unclean_elections(records: &[MetadataRecord]) {
+    let elections = records.iter().filter(
+        |record| matches!(record, MetadataRecord::PartitionChange(change) if change.leader_recovery_state > 0),
+    );
+    ProcessMetric::UncleanElections.add(elections.count());
+}
 
 /// Logs a request that has resulted in metadata records, unless it is routine.
 pub(super) fn log_request(request: &ControlRequest, requester: Option<&Requester>, records: usize) {

@@ -1,5 +1,5 @@
 //! The state of the active controller: the image including uncommitted records, the broker sessions, and the
-//! responses that wait for their records to commit. Pure, but for the clock and its log lines.
+//! responses that wait for their records to commit. Pure, but for the clock, its log lines and a metric.
 //!
 //! Each request is handled against the state that earlier requests produced, so it does not wait for their
 //! commit.
@@ -237,6 +237,7 @@ impl ActiveController {
             delta.apply(record, LogPosition { offset, epoch })?;
         }
         self.proposed = Arc::new(delta.finish().0);
+        decision_log::count_unclean_elections(records);
         let version = self.proposed.metadata_version();
         let mut batches = Vec::new();
         let mut rest = records;

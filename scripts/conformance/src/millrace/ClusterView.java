@@ -22,8 +22,6 @@ import org.apache.kafka.metadata.*;
 public class ClusterView {
   private static final long AGREEMENT_TIMEOUT_MS = 5_000;
   private static final long POLL_MS = 10;
-  private static final String OFFLINE_PARTITIONS =
-      "kafka_controller_kafkacontroller_offlinepartitionscount";
 
   private final Node node;
 
@@ -86,26 +84,6 @@ public class ClusterView {
       if (agree || System.currentTimeMillis() >= end) return ids;
       Utils.sleep(POLL_MS);
     }
-  }
-
-  /**
-   * A broker may apply a leader election before the controller does, whose metrics then still lack
-   * it. Kafka's controller has the same delay, but tests read its metrics without waiting.
-   */
-  void awaitElectionsInMetrics() throws IOException {
-    if (Node.ALL.stream().noneMatch(n -> n.isBroker && n.isRunning())) return;
-    long end = System.currentTimeMillis() + AGREEMENT_TIMEOUT_MS;
-    while (node.metric(OFFLINE_PARTITIONS, 0) > offlinePartitions()
-        && System.currentTimeMillis() < end) {
-      Utils.sleep(POLL_MS);
-    }
-  }
-
-  private long offlinePartitions() throws IOException {
-    return metadata((String[]) null).data().topics().stream()
-        .flatMap(t -> t.partitions().stream())
-        .filter(p -> p.leaderId() < 0)
-        .count();
   }
 
   /** The dynamic configs of a resource that are not sensitive, and optionally all others. */

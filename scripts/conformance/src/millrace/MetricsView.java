@@ -75,7 +75,6 @@ public class MetricsView {
     long count = 0;
     for (Node node : Node.ALL) {
       if (!node.isController) continue;
-      new ClusterView(node).awaitElectionsInMetrics();
       count += node.metric(UNCLEAN_ELECTIONS, 0);
     }
     return count;
