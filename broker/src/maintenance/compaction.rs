@@ -34,7 +34,7 @@ const KEYS_ONE_IN: usize = 4;
 const SPACE_RETRY_INTERVAL: Duration = Duration::from_secs(900);
 const CANCELLATION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
+/// The replicas whose last round has failed, also while it is retried. A replica that is replicated again, or reassigned away and back, counts as a
 /// new one.
 type Uncleanable = HashMap<PartitionId, Failed>;
 
@@ -77,11 +77,15 @@ impl Failed {
         }
     }
 
+    fn is_retry_due(&self) -> bool {
+        let retry = self.retry_from.zip(self.partition.upgrade());
+        retry.is_some_and(|((bytes, time), partition)| {
+            partition.log().store().free_bytes() >= bytes || clock::monotonic() >= time
+        })
+    }
+
     fn applies_to(&self, open: &Rc<Partition>) -> bool {
-        let is_retry_due =
-            |(bytes, time)| open.log().store().free_bytes() >= bytes || clock::monotonic() >= time;
-        !self.retry_from.is_some_and(is_retry_due)
-            && Rc::as_ptr(open) == self.partition.as_ptr()
+        Rc::as_ptr(open) == self.partition.as_ptr()
             && (!self.was_corrupt || open.log().is_corrupt())
     }
 }
@@ -139,7 +143,7 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
         let next = compact(shard, thread, &due).await;
         shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
-            Next::Continue => {}
+            Next::Continue => drop(uncleanable.remove(&id)),
             Next::BackOff => continues = false,
             // A smaller log may still fit, and free space for this one.
             Next::WaitForSpace(error) => {
@@ -163,16 +167,21 @@ struct Due {
 }
 
 /// Returns the logs that are due, by descending dirty ratio.
-async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Vec<PartitionId> {
+async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &mut Uncleanable) -> Vec<PartitionId> {
     let image = shard.image();
     let mut pieces = shard.long_work.pieces();
     let mut queue = Vec::new();
     for topic in image.topics.iter() {
         let owned = shard.owned_of(topic);
         pieces.spend(1 + owned.len()).await;
-        for id in owned.into_iter().filter(|id| !uncleanable.contains_key(id)) {
+        for id in owned {
+            if !uncleanable.get(&id).is_none_or(Failed::is_retry_due) {
+                continue;
+            }
             if let Some(due) = find_due(shard, id).await {
                 queue.push((due.cleanable.dirty_ratio, id));
+            } else {
+                uncleanable.remove(&id);
             }
         }
     }

@@ -173,9 +173,11 @@ def test_compaction_resumes_after_another_process_has_filled_the_disk_during_a_r
     leave_free(node, left_bytes)
     wait_until(lambda: node.metric(UNCLEANABLE) == 1, "the log is uncleanable")
     assert not node.log_lines(" compacted ")
-    cluster.admin.alter_brokers({rate: 1000 * MIB})
     node.data.with_name("filler").unlink()
+    wait_until(lambda: list(node.data.glob("t-0/*.cleaned")), "the round is retried")
+    assert node.metric(UNCLEANABLE) == 1 or node.log_lines(" compacted "), "a retry counts as a success"
     wait_until(lambda: node.log_lines(" compacted "), "the round completes")
+    wait_until(lambda: node.metric(UNCLEANABLE) == 0, "the log is cleanable")
 
 
 @LONG
