@@ -25,6 +25,7 @@ use runtime::{clock, tasks};
 use super::share_group::{MEMBER_ID_MAX, check_offered};
 use super::{Call, CloseReason, HandlerResult, Outcome};
 use crate::api::common::error_responses::ErrorResponse as _;
+use crate::metrics::meters::{TopicCounter, TopicSums};
 use crate::share::leader::{self, Deliveries, Delivery, Fetch};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, Session, SessionKey};
 
@@ -159,14 +160,7 @@ pub(super) async fn fetch(mut call: Call) -> Result<HandlerResult, CloseReason> 
                 },
             });
         let (acknowledged, deliveries) = accepted.serve(&call, acks, fetch).await;
-        let bytes: usize = deliveries
-            .values()
-            .flatten()
-            .flat_map(|delivery| &delivery.batches)
-            .map(|batch| batch.bytes())
-            .sum();
-        call.count_fetched(|| bytes);
-        call.connection.traffic.add(Traffic::of_fetched(bytes));
+        count_delivered(&call, &deliveries);
         reported.extend(deliveries);
         Outcome::Respond(responses::of_fetch(
             &call,
@@ -175,6 +169,24 @@ pub(super) async fn fetch(mut call: Call) -> Result<HandlerResult, CloseReason> 
             reported,
         ))
     }))
+}
+
+/// Counts the bytes as those of a `Fetch` are: for the quota, the client, the topics and the partitions.
+fn count_delivered(call: &Call, deliveries: &Deliveries) {
+    let shard = &call.connection.shard;
+    let mut topics = TopicSums::new(&shard.meters, [TopicCounter::BytesOut]);
+    let mut total = 0;
+    for (id, delivery) in deliveries {
+        let batches = delivery.iter().flat_map(|delivery| &delivery.batches);
+        let bytes: usize = batches.map(|batch| batch.bytes()).sum();
+        if bytes > 0 {
+            topics.add(id.topic_id, [bytes as u64]);
+            shard.load.count_fetched(*id, bytes);
+            total += bytes;
+        }
+    }
+    call.count_fetched(|| total);
+    call.connection.traffic.add(Traffic::of_fetched(total));
 }
 
 /// The connection's writer polls pending responses one after another, so the requests of a session are processed in
