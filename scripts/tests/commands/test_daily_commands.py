@@ -169,6 +169,12 @@ def test_a_group_consumer_of_a_pattern_commits_the_other_topics_after_a_deletion
     assert shell.column("group describe readers", "committed") == [1]
 
 
+def test_a_quota_for_a_principal_instead_of_a_user_is_refused(cluster):
+    shell = start(cluster)
+    shell.fails("quota set --user User:bob producer_byte_rate=1000", "use --user bob")
+    assert shell.rows("quota list") == []
+
+
 def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_hangs(cluster):
     fill(start(cluster, 3), "orders", [1, 1, 1])
     hung = cluster.node(3)

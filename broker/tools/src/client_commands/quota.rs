@@ -4,7 +4,7 @@ use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
 use admin::text::join;
 use admin::views;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use config::units::{Prefixes, parse_size};
@@ -13,7 +13,6 @@ use protocol::messages::alter_client_quotas_request::EntityData;
 
 use crate::client_commands::Action;
 use crate::client_commands::report::Output;
-use crate::output::warn;
 use crate::text::pair;
 
 #[derive(Debug, Subcommand)]
@@ -78,6 +77,10 @@ impl Action for QuotaAction {
         match self {
             Self::List => output.table(&views::quotas(cluster)?),
             Self::Set { entity, limits } => {
+                let user = entity.user.as_deref();
+                if let Some(name) = user.and_then(|name| name.strip_prefix("User:")) {
+                    bail!("a quota names a user without the principal type; use --user {name}");
+                }
                 let text = join(
                     limits.iter().map(|(name, limit)| format!("{name}={limit}")),
                     ", ",
@@ -88,15 +91,6 @@ impl Action for QuotaAction {
                     remove: false,
                 });
                 cluster.alter_quotas(entity.parts(), changes.collect())?;
-                if let Some(name) = entity
-                    .user
-                    .as_deref()
-                    .and_then(|name| name.strip_prefix("User:"))
-                {
-                    warn(&format!(
-                        "a quota names a user without the principal type; did you mean --user {name}?"
-                    ));
-                }
                 output.confirm(&format!("Set {text} for {}.", entity.text()))
             }
             Self::Delete { entity, mut names } => {
