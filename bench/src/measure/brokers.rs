@@ -122,8 +122,9 @@ impl<'a> BrokerMeter<'a> {
         }
         if measured < brokers {
             warnings.push(format!(
-                "the cost is that of {measured} of the {brokers} brokers, but is divided by all records"
+                "the brokers' cost is unknown: only {measured} of the {brokers} brokers were measured"
             ));
+            return (None, warnings);
         }
         let Some((from, until)) = self.from.zip(self.until) else {
             return (Some(Cost::default()), warnings);
@@ -225,9 +226,22 @@ mod tests {
         meter.start();
         child.wait().unwrap();
         meter.stop();
-        let (cost, warnings) = meter.finish(3);
+        let (cost, warnings) = meter.finish(2);
         assert!(cost.unwrap().rss_bytes > 0);
         assert!(warnings[0].contains(&format!("{} exited", pids[1])));
-        assert!(warnings[1].contains("2 of the 3 brokers"));
+    }
+
+    #[test]
+    fn some_of_the_brokers_have_no_cost_for_all_records() {
+        let pids = [std::process::id()];
+        let mut meter = BrokerMeter::new(Sources {
+            pids: &pids,
+            metrics: &[],
+        });
+        meter.start();
+        meter.stop();
+        let (cost, warnings) = meter.finish(3);
+        assert!(cost.is_none());
+        assert!(warnings[0].contains("1 of the 3 brokers"));
     }
 }
