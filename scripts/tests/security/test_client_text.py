@@ -195,6 +195,34 @@ def test_exported_offsets_return_to_their_own_groups_whatever_the_names(cluster,
     assert {group: committed(group) for group in offsets} == offsets
 
 
+def test_no_exported_cell_is_a_formula_and_the_names_return(cluster, own_scripts, directory):
+    [node] = cluster.start()
+    own_scripts.bootstrap = node.address
+    millrace("produce", "-b", node.address, "--", "-topic", data="record\n" * 9)
+    groups = ["=1+1", "+1", "-1+1", "@SUM(1)", '"=1', "a;=1+1", 'e"=1+1"', "plain"]
+    offsets = {group: offset for offset, group in enumerate(groups, 1)}
+    for group, count in offsets.items():
+        millrace("consume", f"--group={group}", "-n", count, "-b", node.address, "--", "-topic")
+
+    def reset(*arguments):
+        return own_scripts.run("ConsumerGroupCommand", "--reset-offsets", "--all-groups", *arguments)
+
+    def committed(group):
+        (row,) = json_rows(millrace("group", "describe", "--json", "-b", node.address, "--", group))
+        return row["committed"]
+
+    saved = reset("--all-topics", "--to-current", "--dry-run", "--export")
+    assert not re.search(r'(?m)(^|[,;])[" ]*[-=+@]', saved), saved
+    exported, resaved = directory / "exported.csv", directory / "resaved.csv"
+    exported.write_text(saved)
+    with resaved.open("w", newline="") as file:
+        csv.writer(file, delimiter=";").writerows(csv.reader(saved.splitlines()))
+    for file in (exported, resaved):
+        reset("--all-topics", "--to-earliest", "--execute")
+        reset("--from-file", str(file), "--execute")
+        assert {group: committed(group) for group in groups} == offsets
+
+
 def test_commands_escape_names_and_print_records_unchanged(cluster, own_scripts):
     authorizer = {"authorizer.class.name": SETTINGS["authorizer.class.name"], "super.users": "User:ANONYMOUS"}
     node = start_with_orders(cluster, authorizer)

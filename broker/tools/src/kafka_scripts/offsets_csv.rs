@@ -1,26 +1,30 @@
 //! The CSV that `kafka-consumer-groups` writes with `--export` and reads with `--from-file`. Pure.
 //!
-//! A row is always one line, and distinct names are never written as the same field.
+//! A row is always one line, distinct names are never written as the same field, and no field is a formula.
 
 use admin::text::number;
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use host::escape::needs_escape;
 
 /// Spreadsheets write a semicolon where the comma is the decimal mark, and a tab in "Unicode text".
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 
+/// A spreadsheet evaluates a cell that begins with one of these. Some also take their full-width forms.
+const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+const ESCAPED_PREFIX: &str = "e\"";
+
 /// A line of the file.
 #[derive(Debug)]
-pub(super) struct Row<'a> {
-    /// The group field as written. A file for a single group has none.
-    group: Option<&'a str>,
+pub(super) struct Row {
+    /// A file for a single group has none.
+    group: Option<String>,
     pub(super) topic: String,
     pub(super) partition: i32,
     pub(super) offset: i64,
 }
 
 /// Skips empty rows, and headings before the first row. An error names its line.
-pub(super) fn parse_rows(text: &str) -> Result<Vec<Row<'_>>> {
+pub(super) fn parse_rows(text: &str) -> Result<Vec<Row>> {
     let lines = text
         .split('\n')
         .flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'));
@@ -56,13 +60,13 @@ fn fields(line: &str) -> Vec<&str> {
 
 /// The names of the columns, or the line by which Excel learns the separator.
 fn is_heading(line: &str) -> bool {
-    let name = |field: &str| unquoted(field).to_lowercase();
+    let title = |field: &str| unquoted(field).to_lowercase();
     without_empty_cells(line) == "sep="
-        || matches!(fields(line)[..], [offset, partition, ..] if name(offset).ends_with("offset") && name(partition) == "partition")
+        || matches!(fields(line)[..], [offset, partition, ..] if title(offset).ends_with("offset") && title(partition) == "partition")
 }
 
-impl<'a> Row<'a> {
-    fn parse(line: &'a str) -> Result<Self> {
+impl Row {
+    fn parse(line: &str) -> Result<Self> {
         ensure!(
             line.matches('"').count().is_multiple_of(2),
             "{line:?} has a quote that is not closed"
@@ -72,8 +76,8 @@ impl<'a> Row<'a> {
             bail!("{line:?} is not topic,partition,offset")
         };
         Ok(Self {
-            group: group.first().copied(),
-            topic: unquoted(topic),
+            group: group.first().copied().map(name).transpose()?,
+            topic: name(topic)?,
             partition: number(&unquoted(partition))?,
             offset: number(&unquoted(offset))?,
         })
@@ -84,24 +88,18 @@ impl<'a> Row<'a> {
     }
 
     pub(super) fn applies_to(&self, group: &str) -> bool {
-        self.group.is_none_or(|written| {
-            if written.starts_with("e\"") {
-                written == field(group)
-            } else {
-                unquoted(written) == group
-            }
-        })
+        self.group.as_ref().is_none_or(|own| own == group)
     }
 }
 
 /// Formats a name as a field. An ordinary name is unchanged. One with commas, quotes or outer spaces is quoted as in
-/// RFC 4180. One with control characters becomes `e"..."`, with escapes for those and for commas, quotes and
-/// backslashes.
+/// RFC 4180. One that has control characters, could become a formula or looks escaped itself becomes `e"..."`, with
+/// escapes for control characters, separators, quotes and backslashes.
 pub(super) fn field(name: &str) -> String {
-    if name.contains(needs_escape) {
-        let mut field = String::from("e\"");
+    if name.contains(needs_escape) || has_formula(name) || name.starts_with(ESCAPED_PREFIX) {
+        let mut field = String::from(ESCAPED_PREFIX);
         for character in name.chars() {
-            if needs_escape(character) || matches!(character, ',' | '"' | '\\') {
+            if needs_escape(character) || matches!(character, ',' | ';' | '"' | '\\') {
                 field.extend(character.escape_unicode());
             } else {
                 field.push(character);
@@ -113,6 +111,34 @@ pub(super) fn field(name: &str) -> String {
     } else {
         name.to_owned()
     }
+}
+
+/// Depending on its locale, a spreadsheet begins a cell at any separator, and drops leading spaces and quotes.
+fn has_formula(name: &str) -> bool {
+    let is_dropped = |character: char| character.is_whitespace() || character == '"';
+    name.split(SEPARATORS).any(|cell| {
+        cell.trim_start_matches(is_dropped)
+            .starts_with(FORMULA_SIGNS)
+    })
+}
+
+/// The inverse of [`field`]. A spreadsheet saves an escaped name in quotes.
+fn name(field: &str) -> Result<String> {
+    let text = unquoted(field);
+    let escaped = text.strip_prefix(ESCAPED_PREFIX);
+    let Some(escaped) = escaped.and_then(|rest| rest.strip_suffix('"')) else {
+        return Ok(text);
+    };
+    let mut parts = escaped.split("\\u{");
+    let mut name = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (digits, rest) = part.split_once('}').unwrap_or_default();
+        let code = u32::from_str_radix(digits, 16).ok();
+        let character = code.and_then(char::from_u32);
+        name.push(character.with_context(|| format!("{field:?} has an invalid escape"))?);
+        name.push_str(rest);
+    }
+    Ok(name)
 }
 
 fn unquoted(field: &str) -> String {
@@ -140,6 +166,9 @@ mod tests {
             "a\\u{a}",
             "e\"a\\u{a}\"",
             "\u{feff}a",
+            "=1+1",
+            "e\"=1+1\"",
+            "a;=1",
             "",
         ];
         for name in names {
