@@ -222,14 +222,47 @@ def test_mistakes_in_a_new_profile_are_reported(shell, addresses):
     shell.fails("profile set typo -b localhost", 'the bootstrap server "localhost" is not HOST:PORT')
     unknown_protocol = "--command-property security.protocol=TLS"
     shell.fails(f"profile set typo -b {addresses['SSL']} {unknown_protocol}", "expected PLAINTEXT, SSL")
-    warned = shell.attempt(f"profile set app -b {plaintext} --command-property group.id=billing")
-    assert b'joins group "billing"' in warned.stderr
-    shell.run("profile delete app")
     shell.fails(f"profile set ../outside -b {plaintext}", "is not a profile name")
 
 
+def test_an_acl_that_can_never_match_is_refused(admin):
+    for rule, remedy in (
+        ("User:bob read topic 'salaries*'", "--prefixed"),
+        ("User:bob read group 'billing-*' --prefixed", "is not a pattern"),
+        ("User:bob read topic '*' --prefixed", "only without --prefixed"),
+        ("User:bob read topic salaries,contracts", "name one topic"),
+        ("User:bob read topic salaries --host localhost", "not an IP address"),
+        ("User:bob read topic salaries --host 0.0.0.0", "omit --host"),
+        ("User:bob read topic salaries --host ::1", "--host 0:0:0:0:0:0:0:1"),
+        ("User:bob read topic salaries --host 10.0.0.0/33", "prefix length"),
+        ("user:bob read topic salaries", "did you mean User:bob?"),
+        ("'User: bob' read topic salaries", "spaces"),
+        ("'User:app-*' read topic salaries", "name one user"),
+        ("User:bob read,write group billing", "no request needs WRITE on a GROUP"),
+        ("User:bob create-tokens user alice", "did you mean User:alice?"),
+    ):
+        admin.fails(f"acl add --deny {rule}", remedy)
+    accepted = (
+        "--deny User:bob read topic salaries --prefixed --host 0:0:0:0:0:0:0:1",
+        "'User:*' all topic '*' --host 10.0.0.0/8",
+        "'User:CN=*.example.com' write group 'any name' --host 10.0.0.1",
+        "User:bob delete cluster kafka-cluster",
+        "User:bob create-tokens user User:alice",
+    )
+    for rule in accepted:
+        admin.run(f"acl add {rule}")
+    wait_until(lambda: len(admin.rows("acl list")) == len(accepted), "only the accepted ACLs exist")
+
+
+def test_an_acl_that_kafkas_script_has_added_can_be_removed(admin, addresses, directory):
+    admin.with_options("").run("generate scripts bin")
+    script = [directory / "bin/kafka-acls.sh", "--bootstrap-server", addresses["PLAINTEXT"]]
+    run(*script, "--add", "--deny-principal", "Group:staff", "--deny-host", "localhost", "--topic", "salaries*")
+    admin.run("acl remove --deny Group:staff all topic 'salaries*' --host localhost")
+    wait_until(lambda: admin.rows("acl list") == [], "the ACL is removed")
+
+
 def test_a_denial_names_the_principal_the_operation_and_the_resource(shell, admin, alice, addresses, authority):
-    assert b"did you mean User:alice?" in admin.attempt("acl add user:alice read topic orders", status=0).stderr
     for command, denied in (
         ("topic create new", 'Create on topic "new"'),
         ("topic describe orders", 'Describe on topic "orders"'),

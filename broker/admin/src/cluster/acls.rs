@@ -64,6 +64,20 @@ impl Names {
     }
 }
 
+/// The operations that Kafka lists for a type of resource, separated by spaces.
+pub fn supported_operations(resource: &str) -> &'static str {
+    match resource {
+        "TOPIC" => "READ WRITE CREATE DESCRIBE DELETE ALTER DESCRIBE_CONFIGS ALTER_CONFIGS",
+        "GROUP" => "READ DESCRIBE DELETE DESCRIBE_CONFIGS ALTER_CONFIGS",
+        "CLUSTER" => {
+            "CREATE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE ALTER DESCRIBE"
+        }
+        "TRANSACTIONAL_ID" => "DESCRIBE WRITE TWO_PHASE_COMMIT",
+        "USER" => "CREATE_TOKENS DESCRIBE_TOKENS",
+        _ => "DESCRIBE",
+    }
+}
+
 /// The resources that an ACL applies to. The types are codes of [`RESOURCES`] and [`PATTERNS`].
 #[derive(Debug)]
 pub struct ResourcePattern {

@@ -11,6 +11,7 @@ pub mod denial;
 mod diagnosis;
 pub mod error;
 mod failover;
+pub mod features;
 pub mod groups;
 mod identity;
 pub mod limits;

@@ -6,11 +6,15 @@ use admin::cluster::denial::Access;
 use admin::views;
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
+use metadata::address_range::AddressRange;
+use metadata::image::METADATA_VERSION;
+use metadata::records::CIDR_HOSTS;
 use protocol::messages::AclDescription;
+use protocol::releases::name_of;
 
 use crate::client_commands::Action;
+use crate::client_commands::acl_check::check_can_match;
 use crate::client_commands::report::Output;
-use crate::output::warn;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AclAction {
@@ -38,7 +42,7 @@ pub(crate) struct Rule {
     /// Deny the operations instead of allowing them
     #[arg(long)]
     deny: bool,
-    /// The client's address, or a CIDR range
+    /// The client's IP address, or a CIDR range
     #[arg(long, default_value = "*")]
     host: String,
 }
@@ -55,17 +59,19 @@ impl Action for AclAction {
         match self {
             Self::List => output.table(&views::acls(cluster)?),
             Self::Add(rule) => {
-                cluster.create_acls(&rule.pattern()?, &rule.entries()?)?;
-                if let Some((kind, name)) = rule
-                    .principal
-                    .split_once(':')
-                    .filter(|(kind, _)| *kind != "User")
-                {
-                    warn(&format!(
-                        "the principal type is {kind:?}, but that of clients is \"User\" unless the brokers have a custom \
-                         principal builder; did you mean User:{name}?"
-                    ));
+                let (pattern, entries) = (rule.pattern()?, rule.entries()?);
+                for entry in &entries {
+                    check_can_match(&pattern, entry)?;
                 }
+                if AddressRange::is_range(&rule.host) {
+                    // Older releases of Kafka store a range, and compare it with the address as text.
+                    ensure!(
+                        cluster.features()?.get(METADATA_VERSION) >= Some(&CIDR_HOSTS),
+                        "a CIDR range needs {METADATA_VERSION} {}",
+                        name_of(CIDR_HOSTS)
+                    );
+                }
+                cluster.create_acls(&pattern, &entries)?;
                 output.confirm(&format!("Added: {}.", rule.sentence()))
             }
             Self::Remove(rule) => {

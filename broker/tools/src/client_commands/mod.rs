@@ -1,6 +1,7 @@
 //! Millrace's own client commands, one in each file. This one connects, runs a command and reports its errors. Shell.
 
 mod acl;
+mod acl_check;
 pub(crate) mod arguments;
 mod configs;
 mod consume;

@@ -5,7 +5,9 @@ use std::io;
 use std::iter;
 
 use admin::cluster::Cluster;
-use admin::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, ResourcePattern};
+use admin::cluster::acls::{
+    OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, ResourcePattern, supported_operations,
+};
 use admin::text::join;
 use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
@@ -287,19 +289,6 @@ fn add(
         entries_text(&new)
     );
     cluster.create_acls(pattern, &new)
-}
-
-fn supported_operations(resource: &str) -> &'static str {
-    match resource {
-        "TOPIC" => "READ WRITE CREATE DESCRIBE DELETE ALTER DESCRIBE_CONFIGS ALTER_CONFIGS",
-        "GROUP" => "READ DESCRIBE DELETE DESCRIBE_CONFIGS ALTER_CONFIGS",
-        "CLUSTER" => {
-            "CREATE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE ALTER DESCRIBE"
-        }
-        "TRANSACTIONAL_ID" => "DESCRIBE WRITE TWO_PHASE_COMMIT",
-        "USER" => "CREATE_TOKENS DESCRIBE_TOKENS",
-        _ => "DESCRIBE",
-    }
 }
 
 fn pattern_text(pattern: &ResourcePattern) -> String {
