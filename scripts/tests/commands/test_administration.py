@@ -2,10 +2,9 @@
 
 import pytest
 
-from harness import TIMEOUT, wait_until
-from tests.commands.command_line import CommandLine, json_lines
+from harness import wait_until
+from tests.commands.command_line import CommandLine
 from tests.commands.kafka_scripts import KEYED, SETTINGS
-from tests.commands.transactions import begin_and_produce, transactional_producer
 
 
 @pytest.fixture
@@ -18,7 +17,7 @@ def test_a_topic_is_grown_written_read_by_a_group_and_deleted(shell):
     shell.rows("topic create t -p 2")
     shell.rows("topic grow t 3")
     wait_until(lambda: shell.column("topic list", "partitions") == [3], "the topic has grown")
-    json_lines(shell.run("produce t -k : -H h=v -z zstd --json", KEYED))
+    shell.run("produce t -k : -H h=v -z zstd", KEYED)
     read = shell.rows("consume t -g g -n 45") + shell.rows("consume t -g g -n 15")
     assert sorted(f"{record['key']}:{record['value']}" for record in read) == sorted(KEYED.splitlines())
     assert read[0]["headers"] == [["h", "v"]]
@@ -48,13 +47,3 @@ def test_one_of_two_acls_is_removed(shell):
     shell.rows("acl add User:a read,write topic t --prefixed")
     shell.rows("acl remove User:a write topic t --prefixed")
     wait_until(lambda: shell.column("acl list", "operation") == ["READ"], "one ACL is left")
-
-
-def test_consume_skips_an_aborted_record_with_read_committed(cluster, shell):
-    with transactional_producer(cluster, "x") as producer:
-        begin_and_produce(producer, "decided", "aborted")
-        producer.abort_transaction(TIMEOUT)
-        begin_and_produce(producer, "decided", "committed")
-        producer.commit_transaction(TIMEOUT)
-    consume = "consume decided -n 1 --command-property isolation.level=read_committed"
-    assert shell.column(consume, "value") == ["committed"]

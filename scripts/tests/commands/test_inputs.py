@@ -69,20 +69,6 @@ def test_a_record_is_shown_with_the_schema_of_its_subject_and_a_note(cluster: Cl
     assert not millrace("produce", "copy", "--json", "-b", node.address, data=lines).stderr
 
 
-def test_produce_warns_of_an_edited_record_and_of_no_other_object(cluster: Cluster) -> None:
-    [node] = cluster.start()
-    cluster.admin.create_topic("orders")
-    produce, edited, other = (
-        ["produce", "orders", "-b", node.address],
-        '{"key":"k","value":"v","ts":1}\n',
-        '{"value":1}\n',
-    )
-    assert millrace(*produce, "--json", data=edited * 2).stderr.count("a value without a key") == 1
-    assert not millrace(*produce, "--json", data=other).stderr
-    assert not millrace(*produce, data=edited).stderr
-    assert millrace("consume", "orders", "-b", node.address, "--until", "end").stdout == edited * 2 + other + edited
-
-
 def test_offsets_are_reset_from_a_file_that_a_spreadsheet_saved(cluster: Cluster) -> None:
     [node] = cluster.start()
     cluster.admin.create_topic("orders")

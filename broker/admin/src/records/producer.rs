@@ -43,6 +43,8 @@ pub struct Producer {
     metadata_loaded_at: Duration,
     buffered_bytes: usize,
     is_full: bool,
+    /// A broker has replaced timestamps with the time of the append.
+    pub has_lost_timestamps: bool,
 }
 
 impl Producer {
@@ -97,6 +99,7 @@ impl Producer {
             metadata_loaded_at: Duration::ZERO,
             buffered_bytes: 0,
             is_full: false,
+            has_lost_timestamps: false,
         };
         producer.apply_metadata(cluster)?;
         Ok(producer)
@@ -147,6 +150,12 @@ impl Producer {
         );
         self.chosen = Some(index as usize);
         Ok(())
+    }
+
+    /// Whether partition `index` exists, but a record with this key goes to another.
+    pub fn moves_key(&self, key: &[u8], index: u32) -> bool {
+        let (index, count) = (index as usize, self.queues.len());
+        self.chosen.is_none() && index < count && partition_of(key, count) != index
     }
 
     /// Buffers a record until the next flush.
@@ -339,6 +348,7 @@ impl Producer {
             } else if *failed == 0 || self.options.producer_id < 0 {
                 // An idempotent producer keeps what follows a failed batch, so that the broker still remembers that.
                 self.queues[index].closed.remove(*failed);
+                self.has_lost_timestamps |= partition.log_append_time_ms >= 0;
                 result = result.and(Ok(Some((partition.index, partition.base_offset))));
             }
         }

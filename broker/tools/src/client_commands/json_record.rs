@@ -1,8 +1,9 @@
 //! Parses a line of `produce --json`, which has fields of `consume --json`. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use admin::text::{time, time_ms};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -19,7 +20,6 @@ const FIELDS: [&str; 7] = [
     "value",
     "headers",
 ];
-const CONTENT_FIELDS: [&str; 3] = ["key", "value", "headers"];
 /// The fields that it adds when it decodes.
 const DECODING_FIELDS: [&str; 8] = [
     "key_decoded",
@@ -32,9 +32,6 @@ const DECODING_FIELDS: [&str; 8] = [
     "value_error",
 ];
 
-/// An object with this many of `FIELDS` is probably an edited record.
-const RESEMBLING_FIELDS_MIN: usize = 4;
-
 type Header = (Vec<u8>, Option<Vec<u8>>);
 
 /// The other fields are skipped, because a decoded value may be nested deeper than the parser allows.
@@ -45,101 +42,85 @@ struct Contents {
     value: Value,
     #[serde(default)]
     headers: Vec<(Value, Value)>,
+    partition: Option<u32>,
+    time: Option<Value>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct JsonRecord {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Option<Vec<u8>>,
     pub(super) headers: Vec<Header>,
+    pub(super) partition: Option<u32>,
+    pub(super) time: Option<Value>,
+    /// It has an offset, so its partition and time describe the original.
+    pub(super) is_from_consume: bool,
 }
 
 impl JsonRecord {
     pub(super) fn parse(line: &[u8]) -> Result<Self> {
-        check_fields(line)?;
-        let contents: Contents = serde_json::from_slice(line)?;
+        let line = str::from_utf8(line).context("it is not UTF-8")?;
+        ensure!(
+            !line.starts_with('['),
+            "it is an array; `jq -c '.[]'` prints each item on a line"
+        );
+        ensure!(
+            line.starts_with('{'),
+            "it is not a JSON object; to produce lines as values, omit --json"
+        );
+        #[expect(
+            clippy::zero_sized_map_values,
+            reason = "a set cannot be parsed from an object"
+        )]
+        let fields: BTreeMap<String, IgnoredAny> = from_json(line)?;
+        fields.keys().try_for_each(|name| check_field(name))?;
+        let contents: Contents = from_json(line)?;
         let header = |(name, value)| Ok((bytes(name)?.context("a name is null")?, bytes(value)?));
         let headers: Result<_> = contents.headers.into_iter().map(header).collect();
         Ok(Self {
             key: bytes(contents.key).context("key")?,
             value: bytes(contents.value).context("value")?,
             headers: headers.context("headers")?,
+            partition: contents.partition,
+            time: contents.time,
+            is_from_consume: fields.contains_key("offset"),
         })
     }
+
+    /// A number is refused, because it could be seconds or milliseconds.
+    pub(super) fn timestamp(&self) -> Result<i64> {
+        let text = self.time.as_ref().and_then(Value::as_str);
+        let text = text.context(r#"expected a time such as "2026-01-31T12:00:00.000Z""#)?;
+        // `consume` prints the milliseconds of a timestamp that is beyond the calendar.
+        let beyond_calendar = text.parse().ok().filter(|ms| time(*ms) == text);
+        beyond_calendar.map_or_else(|| time_ms(text), Ok)
+    }
 }
 
-/// Whether the first line of an input shows that all are records.
-pub(super) fn begins_records(line: &[u8]) -> bool {
-    let is_from_consume = field_names(line).is_ok_and(|fields| !is_short(&fields));
-    if is_from_consume {
-        check_fields(line).is_ok()
-    } else {
-        JsonRecord::parse(line).is_ok()
-    }
+fn from_json<'a, T: Deserialize<'a>>(line: &'a str) -> Result<T> {
+    serde_json::from_str(line).map_err(|error| {
+        if error.is_eof() {
+            anyhow!("it ends within its object; if that spans lines, `jq -c .` prints it on one")
+        } else {
+            anyhow!(
+                error
+                    .to_string()
+                    .replace(" at line 1 column ", " at column ")
+            )
+        }
+    })
 }
 
-fn is_short(fields: &BTreeSet<String>) -> bool {
-    fields.len() > 1
-        && fields.contains("value")
-        && fields
-            .iter()
-            .all(|name| CONTENT_FIELDS.contains(&name.as_str()))
-}
-
-/// Checks that the line is an object with the field names of `consume --json`, or only with a value and a key or headers.
-fn check_fields(line: &[u8]) -> Result<()> {
-    let fields = field_names(line)?;
-    if is_short(&fields) {
-        return Ok(());
-    }
-    for name in FIELDS {
-        ensure!(fields.contains(name), "there is no {name:?}");
-    }
-    for name in fields.iter().map(String::as_str) {
-        ensure!(
-            FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
-            "unknown field {name:?}"
-        );
-    }
+fn check_field(name: &str) -> Result<()> {
+    ensure!(
+        name != "transaction",
+        "its field \"transaction\" marks it as uncommitted, but the copy would be committed"
+    );
+    ensure!(
+        FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
+        "unknown field {name:?}; to produce lines as values, omit --json"
+    );
     Ok(())
-}
-
-/// For a line of an input that is produced as values: why it is no record, if it looks as if it was meant to be one.
-pub(super) fn near_miss(line: &[u8]) -> Option<String> {
-    let line = line.trim_ascii();
-    if matches!(line, b"{" | b"[" | b"[{") {
-        return Some(String::from(
-            "JSON spans several lines; `jq -c` prints each object on one",
-        ));
-    }
-    if let Some(items) = line.strip_prefix(b"[") {
-        let mut objects = serde_json::Deserializer::from_slice(items).into_iter::<IgnoredAny>();
-        objects.next()?.ok()?;
-        return resembles_record(&items[..objects.byte_offset()]).then(|| {
-            String::from("the records are in an array; `jq -c '.[]'` prints each on a line")
-        });
-    }
-    resembles_record(line).then(|| match JsonRecord::parse(line) {
-        Ok(_) => String::from("the first line is no record"),
-        Err(error) => format!("{error:#}"),
-    })
-}
-
-fn resembles_record(object: &[u8]) -> bool {
-    field_names(object).is_ok_and(|fields| {
-        let known = FIELDS.iter().filter(|name| fields.contains(**name));
-        known.count() >= RESEMBLING_FIELDS_MIN
-            || (fields.contains("value") && (fields.contains("key") || fields.contains("headers")))
-    })
-}
-
-fn field_names(object: &[u8]) -> Result<BTreeSet<String>> {
-    #[expect(
-        clippy::zero_sized_map_values,
-        reason = "a set cannot be parsed from an object"
-    )]
-    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(object)?;
-    Ok(fields.into_keys().collect())
 }
 
 fn bytes(value: Value) -> Result<Option<Vec<u8>>> {
@@ -171,20 +152,25 @@ mod tests {
     #[test]
     fn binary_null_and_empty_stay_distinct() {
         let contents = r#""key":{"base64":"/wA="},"value":null,"headers":[["a",""],["a",null]]"#;
-        let expected = JsonRecord {
-            key: Some(vec![0xff, 0]),
-            value: None,
-            headers: vec![(b"a".to_vec(), Some(Vec::new())), (b"a".to_vec(), None)],
-        };
-        assert_eq!(parse(contents).unwrap(), expected);
+        let record = parse(contents).unwrap();
+        assert_eq!((record.key, record.value), (Some(vec![0xff, 0]), None));
+        let headers = [(b"a".to_vec(), Some(Vec::new())), (b"a".to_vec(), None)];
+        assert_eq!(record.headers, headers);
     }
 
     #[test]
     fn a_tombstone_needs_only_a_key_and_a_value() {
         let record = JsonRecord::parse(br#"{"key":"a","value":null}"#).unwrap();
         assert_eq!((record.key, record.value), (Some(b"a".to_vec()), None));
-        assert!(!begins_records(br#"{"key":"a","value":21.5}"#));
-        assert!(!begins_records(br#"{"key":"a","value":"v","partition":2}"#));
+    }
+
+    #[test]
+    fn every_printed_time_is_read_back() {
+        for ms in [-1, 0, 1_767_225_600_123, 400_000_000_000_000, i64::MAX] {
+            let line = format!(r#"{{"value":null,"time":"{}"}}"#, time(ms));
+            let record = JsonRecord::parse(line.as_bytes()).unwrap();
+            assert_eq!(record.timestamp().unwrap(), ms);
+        }
     }
 
     #[test]
@@ -201,51 +187,13 @@ mod tests {
             r#""key":"k","value":1,"headers":[]"#,
             r#""key":"k","value":{"a":1},"headers":[]"#,
             r#""key":"k","value":"v","headers":[],"id":1"#,
+            r#""key":"k","value":"v","value":"w""#,
+            r#""key":"k","value":"v","transaction":"aborted""#,
         ] {
             assert!(parse(contents).is_err(), "{contents}");
         }
-        for line in [r#"{"time":1,"value":"v"}"#, "[]", "text", ""] {
+        for line in [r#"["k","v"]"#, "{", "text", ""] {
             assert!(JsonRecord::parse(line.as_bytes()).is_err(), "{line}");
-        }
-    }
-
-    #[test]
-    fn an_edited_record_is_noticed_and_other_objects_are_not() {
-        let whole =
-            r#""topic":"t","partition":0,"offset":1,"time":"","key":"k","value":"v","headers":[]"#;
-        for (line, reason) in [
-            (
-                r#"{"key":"k","value":"v","ts":1}"#,
-                r#"there is no "topic""#,
-            ),
-            (r#"{"key":"k","value":21.5}"#, "expected a string"),
-            (
-                format!(r#"{{{whole},"id":1}}"#).as_str(),
-                r#"unknown field "id""#,
-            ),
-            (
-                format!("{{{}}}", whole.replace("value", "payload")).as_str(),
-                r#"there is no "value""#,
-            ),
-            (format!("{{{whole}}}").as_str(), "the first line"),
-            (format!("[{{{whole}}},{{{whole}}}]").as_str(), "array"),
-            ("{", "several lines"),
-        ] {
-            assert!(
-                near_miss(line.as_bytes()).unwrap().contains(reason),
-                "{line}"
-            );
-        }
-        for line in [
-            r#"{"time":1,"value":2}"#,
-            r#"[{"id":1}]"#,
-            "[1,2]",
-            "[]",
-            "[x",
-            "text",
-            "",
-        ] {
-            assert_eq!(near_miss(line.as_bytes()), None, "{line}");
         }
     }
 }

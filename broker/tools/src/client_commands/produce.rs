@@ -6,14 +6,15 @@ use admin::cluster::Cluster;
 use admin::cluster::denial::Access;
 use admin::cluster::error::BrokerError;
 use admin::records::producer::Producer;
-use anyhow::{Context as _, Result, ensure};
-use clap::Args;
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
 use protocol::error_code::ErrorCode;
 use protocol::records::Header;
+use runtime::clock;
 
 use crate::client_commands::Action;
-use crate::client_commands::json_record::{JsonRecord, begins_records, near_miss};
+use crate::client_commands::json_record::JsonRecord;
 use crate::client_commands::report::Output;
 use crate::output::warn;
 use crate::records::lines::{LineFormat, produce_lines};
@@ -21,13 +22,13 @@ use crate::text::pair;
 
 const UTF_8_MARK: &[u8] = b"\xEF\xBB\xBF";
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xFF\xFE", b"\xFE\xFF"];
-/// How many lines of values are checked for one that was meant as a record.
-const CHECKED_LINES: usize = 100;
+const CARRIAGE_RETURN: &str =
+    "a carriage return, which does not end a record; convert such line ends with `tr '\\r' '\\n'`";
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "With --json and without -k, the lines are records if the first is like {\"key\":\"a\",\"value\":null}, or is from \
-    `consume --json`. Their keys, values and headers are produced. Of any other input, each line is a value."
+    after_help = "With --json, each line must be a record, like {\"key\":\"a\",\"value\":null} or a line of `consume --json`. \
+    Without it, each line is a value, even if it is JSON."
 )]
 pub(crate) struct ProduceArguments {
     topic: String,
@@ -37,15 +38,24 @@ pub(crate) struct ProduceArguments {
     /// Produce an empty value as null, which deletes its key from a compacted topic
     #[arg(long, requires = "key_separator")]
     tombstones: bool,
-    /// Produce to this partition [default: by the key, or else any]
+    /// Produce to this partition [default: by the key, as Java's producer does, or else any]
     #[arg(short, long)]
     partition: Option<u32>,
+    /// With --json, give each record the partition or the time of its line, or both
+    #[arg(long, value_name = "FIELDS", value_delimiter = ',')]
+    keep: Vec<Field>,
     /// Add a header to every record; may be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = pair)]
     header: Vec<(String, String)>,
     /// gzip, snappy, lz4 or zstd
     #[arg(short = 'z', long)]
     compression: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Field {
+    Partition,
+    Time,
 }
 
 impl Action for ProduceArguments {
@@ -67,55 +77,119 @@ impl Action for ProduceArguments {
 
 impl ProduceArguments {
     fn produce(self, cluster: &mut Cluster, output: &Output) -> Result<()> {
-        let may_be_records = output.is_json && self.key_separator.is_none();
+        ensure!(
+            !output.is_json || self.key_separator.is_none(),
+            "--json and --key-separator exclude each other"
+        );
+        ensure!(
+            output.is_json || self.keep.is_empty(),
+            "--keep needs --json"
+        );
+        ensure!(
+            self.partition.is_none() || !self.keep.contains(&Field::Partition),
+            "--partition and --keep partition exclude each other"
+        );
         cluster.set_property("compression.type", self.compression.as_deref());
+        let mut producer = Producer::new(cluster, &self.topic)?;
+        if let Some(index) = self.partition {
+            producer.choose_partition(index)?;
+        }
+        if output.is_json {
+            self.produce_records(cluster, &mut producer)
+        } else {
+            self.produce_text(cluster, &mut producer)
+        }
+    }
+
+    fn produce_text(self, cluster: &mut Cluster, producer: &mut Producer) -> Result<()> {
         let format = LineFormat {
             key_separator: self.key_separator,
             is_empty_value_null: self.tombstones,
             headers: self.header,
             ..Default::default()
         };
-        let has_keys = format.key_separator.is_some();
-        let mut has_records = false;
+        let separator = format.key_separator.as_deref();
         let mut is_first = true;
-        let mut lines_to_check = if may_be_records { CHECKED_LINES } else { 0 };
-        let mut producer = Producer::new(cluster, &self.topic)?;
-        if let Some(index) = self.partition {
-            producer.choose_partition(index)?;
-        }
         produce_lines(cluster, producer, |producer, mut line| {
-            if is_first && has_carriage_returns(line) {
+            if mem::take(&mut is_first) {
+                if has_carriage_returns(line) {
+                    warn(&format!("the first line contains {CARRIAGE_RETURN}"));
+                }
+                if separator.is_some() {
+                    line = without_byte_order_mark(line)?;
+                }
+            }
+            if separator.is_some_and(|separator| is_blank(line, separator)) {
+                return Ok(());
+            }
+            format.add(producer, line)
+        })
+    }
+
+    fn produce_records(&self, cluster: &mut Cluster, producer: &mut Producer) -> Result<()> {
+        let mut has_moved_a_key = false;
+        produce_lines(cluster, producer, |producer, line| {
+            // Concatenated files have a mark at the beginning of each.
+            let line = without_byte_order_mark(line)?.trim_ascii();
+            if line.is_empty() {
+                return Ok(());
+            }
+            let record = match JsonRecord::parse(line) {
+                Err(_) if has_carriage_returns(line) => bail!("it contains {CARRIAGE_RETURN}"),
+                parsed => parsed.context("not a record like those of `consume --json`")?,
+            };
+            self.add_record(producer, &record)?;
+            if !has_moved_a_key
+                && let Some((key, index)) = record.key.as_ref().zip(record.partition)
+                && producer.moves_key(key, index)
+            {
+                has_moved_a_key = true;
                 warn(
-                    "the first line contains a carriage return, which does not end a record; \
-                     convert such line ends with `tr '\\r' '\\n'`",
+                    "keys go to other partitions than their lines name; --keep partition prevents that",
                 );
             }
-            if mem::take(&mut is_first) && (has_keys || may_be_records) {
-                let text = without_byte_order_mark(line)?;
-                // Decided once, so that a truncated record is an error and does not become a value.
-                has_records = may_be_records && begins_records(text);
-                if has_keys || has_records {
-                    line = text;
-                }
-            }
-            if !has_records && lines_to_check > 0 {
-                lines_to_check -= 1;
-                if let Some(reason) = near_miss(line.strip_prefix(UTF_8_MARK).unwrap_or(line)) {
-                    lines_to_check = 0;
-                    warn(&format!(
-                        "each whole line becomes a value without a key, because the input does not have the form of records: \
-                         {reason}. If that is intended, omit --json"
-                    ));
-                }
-            }
-            if (has_keys || has_records) && is_blank(line, format.key_separator.as_deref()) {
-                Ok(())
-            } else if has_records {
-                add_json(producer, line, &format.headers)
-            } else {
-                format.add(producer, line)
-            }
-        })
+            Ok(())
+        })?;
+        ensure!(
+            !(producer.has_lost_timestamps && self.keep.contains(&Field::Time)),
+            "the records were produced, but with new times, because the topic's message.timestamp.type is LogAppendTime"
+        );
+        Ok(())
+    }
+
+    fn add_record(&self, producer: &mut Producer, record: &JsonRecord) -> Result<()> {
+        let kept = |field, name: &str, is_present: bool| {
+            let is_kept = self.keep.contains(&field);
+            ensure!(is_present || !is_kept, "there is no {name:?} to keep");
+            // `consume` always prints these fields. Whoever writes one by hand expects an effect.
+            ensure!(
+                is_kept || !is_present || record.is_from_consume,
+                "the field {name:?} needs --keep {name}"
+            );
+            Ok(is_kept)
+        };
+        if kept(Field::Partition, "partition", record.partition.is_some())?
+            && let Some(index) = record.partition
+        {
+            producer.choose_partition(index)?;
+        }
+        let timestamp = if kept(Field::Time, "time", record.time.is_some())? {
+            record.timestamp()?
+        } else {
+            clock::now_ms()
+        };
+        let own = record.headers.iter().map(|(key, value)| Header {
+            key,
+            value: value.as_deref(),
+        });
+        let added = self.header.iter().map(|(name, value)| Header {
+            key: name.as_bytes(),
+            value: Some(value.as_bytes()),
+        });
+        let headers: Vec<_> = own.chain(added).collect();
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        producer.add_with_timestamp(timestamp, key, value, &headers);
+        Ok(())
     }
 }
 
@@ -134,24 +208,8 @@ fn without_byte_order_mark(line: &[u8]) -> Result<&[u8]> {
 }
 
 /// A line that has the separator is a record, even if the separator is a tab or a space.
-fn is_blank(line: &[u8], separator: Option<&str>) -> bool {
-    line.trim_ascii().is_empty()
-        && !separator.is_some_and(|separator| String::from_utf8_lossy(line).contains(separator))
-}
-
-fn add_json(producer: &mut Producer, line: &[u8], added: &[(String, String)]) -> Result<()> {
-    let record = JsonRecord::parse(line).context("not a record like those of `consume --json`")?;
-    let own = record.headers.iter().map(|(key, value)| Header {
-        key,
-        value: value.as_deref(),
-    });
-    let added = added.iter().map(|(name, value)| Header {
-        key: name.as_bytes(),
-        value: Some(value.as_bytes()),
-    });
-    let headers: Vec<_> = own.chain(added).collect();
-    producer.add(record.key.as_deref(), record.value.as_deref(), &headers);
-    Ok(())
+fn is_blank(line: &[u8], separator: &str) -> bool {
+    line.trim_ascii().is_empty() && !String::from_utf8_lossy(line).contains(separator)
 }
 
 /// A topic that may be described but does not exist was denied its automatic creation.

@@ -29,7 +29,7 @@ pub(crate) struct LineFormat {
 /// Produces what `add` makes of each line of standard input. If it fails, the lines before are still produced.
 pub(crate) fn produce_lines(
     cluster: &mut Cluster,
-    mut producer: Producer,
+    producer: &mut Producer,
     mut add: impl FnMut(&mut Producer, &[u8]) -> Result<()>,
 ) -> Result<()> {
     let (sender, lines) = async_channel::bounded(BUFFERED_LINES_MAX);
@@ -41,7 +41,7 @@ pub(crate) fn produce_lines(
     });
     for (line, number) in iter::from_fn(|| lines.recv_blocking().ok()).zip(1_u64..) {
         let line = line?;
-        let added = add(&mut producer, line.strip_suffix(b"\r").unwrap_or(&line));
+        let added = add(producer, line.strip_suffix(b"\r").unwrap_or(&line));
         if added.is_err() || producer.is_full() || lines.is_empty() {
             producer.flush(cluster)?;
         }
@@ -55,8 +55,10 @@ pub(crate) fn produce_lines(
 
 impl LineFormat {
     pub(crate) fn produce(&self, cluster: &mut Cluster, topic: &str) -> Result<()> {
-        let producer = Producer::new(cluster, topic)?;
-        produce_lines(cluster, producer, |producer, line| self.add(producer, line))
+        let mut producer = Producer::new(cluster, topic)?;
+        produce_lines(cluster, &mut producer, |producer, line| {
+            self.add(producer, line)
+        })
     }
 
     pub(crate) fn add(&self, producer: &mut Producer, mut line: &[u8]) -> Result<()> {
