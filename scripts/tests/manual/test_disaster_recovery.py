@@ -14,7 +14,7 @@ from harness import TIMEOUT, KafkaNode, Node, json_rows, kcat, millrace, wait_un
 from harness.manual import blocks, follow
 from servers import JvmServer
 from tests.manual.application import Application
-from tests.manual.test_procedures import start_three_nodes
+from tests.manual.test_procedures import start_three_nodes, write_mirror_properties
 
 PAGE = "disaster-recovery.md"
 TOPIC = "orders"
@@ -45,12 +45,8 @@ class Sites:
     @contextlib.contextmanager
     def mirror_maker(self):
         """It is killed at the end of the block."""
-        *paragraphs, command = blocks("Set up the standby", PAGE)
-        text = "".join(paragraphs).replace("primary1:9092", self.primary.bootstrap)
-        text = text.replace("standby1:9092", self.standby.bootstrap)
-        _, file_name = command.split()
-        file = self.directory / file_name
-        file.write_text(text + (ONE_REPLICA if len(self.standby.brokers) == 1 else ""))
+        more = ONE_REPLICA if len(self.standby.brokers) == 1 else ""
+        file = write_mirror_properties(self.directory, self.primary, self.standby, more)
         arguments = ["org.apache.kafka.connect.mirror.MirrorMaker", file]
         class_path = releases.class_path(releases.WITH_CONNECTORS)
         mirror = JvmServer("mirror", self.directory, arguments, class_path=class_path)
@@ -173,6 +169,7 @@ def test_a_failover_loses_only_uncopied_records_and_a_failback_none(new_cluster,
         missing = {int(value) for value in sites.missing_records()}
         assert lost <= missing == numbers(first) - numbers(second)
         sites.follow("Recover the missing records")
+        assert not sites.missing_records()  # which compares the partitions and times too
 
         sites.reverse()
         with sites.mirror_maker() as mirror:

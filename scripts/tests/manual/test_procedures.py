@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from confluent_kafka import Producer
 
 import releases
 from harness import KIB, MIB, TIMEOUT, KafkaNode, health, kcat, run, small_disks, wait_until
@@ -19,6 +20,16 @@ def start_three_nodes(cluster):
 
 def with_addresses(text, cluster):
     return re.sub(r"node(\d):9092", lambda found: cluster.node(int(found[1])).address, text)
+
+
+def write_mirror_properties(directory, primary, standby, more=""):
+    """Returns the file, which serves both a standby and a migration."""
+    *paragraphs, command = blocks("Set up the standby", "disaster-recovery.md")
+    text = "".join(paragraphs).replace("primary1:9092", primary.bootstrap).replace("standby1:9092", standby.bootstrap)
+    _, file_name = command.split()
+    file = directory / file_name
+    file.write_text(text + more)
+    return file
 
 
 def test_a_rolling_restart_reaches_every_node_or_fails(cluster):
@@ -45,16 +56,24 @@ def test_a_full_disk_is_freed(cluster):
 
 @pytest.mark.long
 @pytest.mark.needs(f"kafka-{releases.WITH_CONNECTORS}")
-def test_mirror_maker_copies_a_topic_with_three_replicas_and_its_group(request, cluster, new_cluster, directory):
+def test_mirror_maker_copies_committed_records_to_three_replicas_and_their_group(
+    request, cluster, new_cluster, directory
+):
     new, *_ = start_three_nodes(cluster)
-    [old] = new_cluster(node_type=KafkaNode).start()
+    old_cluster = new_cluster(node_type=KafkaNode)
+    [old] = old_cluster.start()
+    with Producer(old_cluster.client_config() | {"transactional.id": "shop"}) as producer:
+        producer.init_transactions(TIMEOUT)
+        producer.begin_transaction()
+        producer.produce("orders", "aborted")
+        assert producer.flush(TIMEOUT) == 0
+        producer.abort_transaction(TIMEOUT)
     values = [f"value {number}" for number in range(100)]
     kcat.produce(old, "orders", values)
     run("kcat", "-b", old.address, "-X", "auto.offset.reset=earliest", "-e", "-G", "billing", "orders")
 
-    [block] = blocks("Migrate with MirrorMaker 2", "migration.md")
-    file = directory / "mirror.properties"
-    file.write_text(with_addresses(block, cluster).replace("kafka1:9092", old.address))
+    assert not blocks("Migrate with MirrorMaker 2", "migration.md"), "the page has a file of its own"
+    file = write_mirror_properties(directory, old_cluster, cluster)
     arguments = ["org.apache.kafka.connect.mirror.MirrorMaker", file]
     mirror = JvmServer("mirror", directory, arguments, class_path=releases.class_path(releases.WITH_CONNECTORS))
     mirror.spawn()
