@@ -15,6 +15,7 @@ import { address, navigate } from "./route.js";
  * @property {Record<string, number>} next
  * @property {Record<string, number>} [ends]
  * @property {number[]} offline
+ * @property {Record<string, number>} openTransactions The offset from which each of these partitions is withheld.
  * @property {string[]} unreachable
  * @property {boolean} [unordered]
  * @property {boolean} undecoded
@@ -38,6 +39,7 @@ function searchOf({ path: [topic], filters }) {
     text: filters.text ?? "",
     keyDecoding: filters.key || "auto",
     valueDecoding: filters.value || "auto",
+    uncommitted: filters.records === "all",
     live: false,
   };
 }
@@ -50,6 +52,7 @@ function searchForm({ path: [topic], filters }) {
     field("Partition", "partition", { type: "number", min: "0", value: filters.partition ?? "", placeholder: "all" }),
     field("From", "from", { value: filters.from ?? "", placeholder: "offset or UTC time", title: POSITIONS }),
     choice("Order", "order", { "": "newest first", oldest: "oldest first" }, filters.order),
+    choice("Records", "records", { "": "committed", all: "all" }, filters.records),
     choice("Key as", "key", decodings, filters.key),
     choice("Value as", "value", decodings, filters.value),
   ];
@@ -67,8 +70,12 @@ function searchForm({ path: [topic], filters }) {
 }
 
 /** @param {ResultPage} page */
-function warningsOf({ offline, unreachable, unordered, undecoded }) {
+function warningsOf({ offline, openTransactions, unreachable, unordered, undecoded }) {
+  const withheld = Object.entries(openTransactions).map(([partition, offset]) => `partition ${partition} from offset ${offset}`);
   return [
+    withheld.length
+      ? warning(`An open transaction withholds the records of ${withheld.slice(0, 20).join(", ")}. To see them, choose all records.`)
+      : "",
     offline.length ? warning(`The records of ${plural(offline.length, "offline partition")} are missing: ${offline.slice(0, 20).join(", ")}.`) : "",
     ...unreachableBrokers({ unreachable }),
     unordered ? warning("Not every partition could be read in time, so the order across partitions is not exact.") : "",

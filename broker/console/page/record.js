@@ -28,11 +28,13 @@ import { address } from "./route.js";
  * @property {boolean} headersTruncated
  * @property {{key: Decoded | null, value: Decoded | null}} decoded
  * @property {number} bytes
+ * @property {"aborted" | "unstable"} [transaction] Only if the record is not committed.
  */
 /** @typedef {"key" | "value"} Part */
 
 const PREVIEW_CHARACTERS = 300;
 const PREVIEW_BYTES = 64;
+const TRANSACTION_NOTES = { aborted: "Its transaction was aborted.", unstable: "Its transaction is open, or follows an open one." };
 
 export const recordHeader = () => box("record-row record-header", ...["Time (UTC)", "Partition", "Offset", "Key", "Value"].map(faint));
 
@@ -112,9 +114,9 @@ function headersPanel({ headers, headersTruncated }) {
 }
 
 /** @param {Message} message @param {Record<string, string>} filters */
-function recordBody(message, { key, value }) {
+function recordBody(message, { key, value, records }) {
   const position = { partition: String(message.partition), from: String(message.offset) };
-  const permalink = link(address(["topic", message.topic, "Messages"], { ...position, key, value }), "Link to this record");
+  const permalink = link(address(["topic", message.topic, "Messages"], { ...position, key, value, records }), "Link to this record");
   return box(
     "record-body",
     ...partPanel(message, "key", "Key"),
@@ -134,6 +136,7 @@ export function recordRow(message, filters) {
     element("span", { className: "offset" }, String(message.offset)),
     preview(message, "key"),
     preview(message, "value"),
+    message.transaction ? element("span", { className: "reason" }, TRANSACTION_NOTES[message.transaction]) : "",
     reason(message, "key"),
     reason(message, "value"),
   );

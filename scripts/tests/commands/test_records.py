@@ -63,7 +63,7 @@ def test_records_survive_a_round_trip_through_json_and_have_a_size(cluster, shel
     shell.create("documents")
     inputs = ["text\n\n", '\ufeff{"id": 1}\n', '{"key": "k", "value": "v", "id": 1}\n' + printed]
     for lines in inputs:
-        shell.run("produce documents --json", lines)
+        shell.run("produce documents", lines)
     assert shell.run("consume documents --until end") == "".join(inputs)
 
     (row,) = shell.rows("topic size original")
@@ -75,7 +75,7 @@ def test_records_survive_a_round_trip_through_json_and_have_a_size(cluster, shel
 def test_produce_splits_lines_and_consume_formats_them(shell):
     shell.create("lines")
     shell.run("produce lines -k :", "\ufeffa:1\r\n\r\n  \nb:\n\n")
-    shell.fails("produce lines -k : --json", "line 2 (the lines before it were produced)", data="c:3\nd\ne:5\n")
+    shell.fails("produce lines -k :", "line 2 (the lines before it were produced)", data="c:3\nd\ne:5\n")
     shell.fails("produce lines -k :", "UTF-16", data="f:6\n".encode("utf-16"))
     shell.run("produce lines -H h=v", "\n")
     printed = shell.run(r"consume lines --until end -f '%t/%p@%o %k=%v %K,%S [%h]\n'")
@@ -177,9 +177,9 @@ def test_transactions_are_listed_described_and_aborted(cluster, shell):
     for value in ("a", "b", "c"):
         begin_and_produce(producer, "ledger", value)
         producer.commit_transaction(TIMEOUT)
-    assert shell.run("consume ledger --last 3") == "a\nb\nc\n"  # although every second offset is a marker
     begin_and_produce(producer, "ledger", "open")
-    committed = "consume ledger -p 0 --command-property isolation.level=read_committed"
+    assert shell.run("consume ledger --last 3") == "a\nb\nc\n"  # although every second offset is a marker
+    committed = "consume ledger -p 0"
     assert shell.run(f"{committed} --until end") == shell.run(f"{committed} --last 5") == "a\nb\nc\n"
     with cluster.node(1).connect() as connection:
         lost = init_producer(connection)

@@ -13,14 +13,22 @@ use crate::cluster::limits::check_repetition;
 use crate::cluster::{Cluster, TIMEOUT_MS, TopicPartition, by_topic};
 use crate::text::point_in_time;
 
-const READ_UNCOMMITTED: i8 = 0;
-const READ_COMMITTED: i8 = 1;
+pub(crate) const READ_UNCOMMITTED: i8 = 0;
+pub(crate) const READ_COMMITTED: i8 = 1;
 
 /// What callers keep for a partition whose offsets they look up, beside the copies of its topic's name.
 const PARTITION_BYTES: usize = 512;
 const TOPIC_NAME_COPIES: usize = 4;
 
 pub type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// Where a consumer stops in each partition.
+#[derive(Debug)]
+pub struct Ends {
+    pub offsets: Offsets,
+    /// The partitions in which it stops early, with the offset at which an open transaction begins.
+    pub open_transactions: Offsets,
+}
 
 /// A position that is resolved to an offset in each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,22 +73,57 @@ impl Cluster {
         self.list_offsets(topic_partitions, timestamp, READ_UNCOMMITTED)
     }
 
+    /// Whether the property `isolation.level` is `read_committed`.
+    pub fn reads_committed(&self) -> bool {
+        self.property("isolation.level") == Some("read_committed")
+    }
+
+    /// Resolves the position at which a consumer starts. With `read_committed`, the end is the last stable offset,
+    /// because the records of open transactions are still to come.
+    pub fn resolve_start(
+        &mut self,
+        topic_partitions: &[TopicPartition],
+        mut position: Position,
+    ) -> Result<Offsets> {
+        if position == Position::Offset(i64::MAX) {
+            position = Position::Shift(0);
+        }
+        let stable = if matches!(position, Position::Shift(_)) {
+            self.stable_offsets(topic_partitions)?
+        } else {
+            Offsets::new()
+        };
+        self.resolve_position(topic_partitions, position, &stable)
+    }
+
     /// Resolves the position at which a consumer stops. It does not wait for open transactions that it may not read.
     pub fn resolve_end(
         &mut self,
         topic_partitions: &[TopicPartition],
         position: Position,
-    ) -> Result<Offsets> {
-        let mut ends = self.resolve_position(topic_partitions, position, &Offsets::new())?;
-        if self.property("isolation.level") == Some("read_committed") {
-            for (topic_partition, stable) in
-                self.list_offsets(topic_partitions, LATEST, READ_COMMITTED)?
-            {
-                ends.entry(topic_partition)
-                    .and_modify(|end| *end = stable.min(*end));
-            }
+    ) -> Result<Ends> {
+        let mut offsets = if position == Position::Offset(i64::MAX) {
+            self.offsets_at(topic_partitions, LATEST)?
+        } else {
+            self.resolve_start(topic_partitions, position)?
+        };
+        // These are looked up last, so that records which arrive meanwhile are not taken for withheld ones.
+        let mut open_transactions = self.stable_offsets(topic_partitions)?;
+        open_transactions
+            .retain(|partition, stable| offsets.get(partition).is_some_and(|end| *stable < *end));
+        offsets.extend(open_transactions.clone());
+        Ok(Ends {
+            offsets,
+            open_transactions,
+        })
+    }
+
+    /// The last stable offsets with `read_committed`, and otherwise none.
+    fn stable_offsets(&mut self, topic_partitions: &[TopicPartition]) -> Result<Offsets> {
+        if !self.reads_committed() {
+            return Ok(Offsets::new());
         }
-        Ok(ends)
+        self.list_offsets(topic_partitions, LATEST, READ_COMMITTED)
     }
 
     fn list_offsets(

@@ -67,6 +67,7 @@ pub fn acknowledge_acquired(
                 timestamp,
                 batch: &header,
                 record,
+                uncommitted: None,
             };
             let Some(acknowledgement) = on_record(&consumed, range.delivery_count)? else {
                 return Ok(());

@@ -1,6 +1,7 @@
 //! Writing and reading records.
 
 pub mod acquired;
+pub mod isolation;
 pub mod membership;
 pub mod producer;
 mod producer_config;

@@ -17,8 +17,9 @@ use serde_json::{Value, json};
 
 use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
-use crate::cluster::offsets::{Offsets, Position};
+use crate::cluster::offsets::{Offsets, Position, READ_COMMITTED, READ_UNCOMMITTED};
 use crate::cluster::{Cluster, TopicPartition, by_topic};
+use crate::records::isolation::{Transactions, Uncommitted};
 use crate::text::time;
 
 const FETCH_BYTES: i32 = 4 << 20;
@@ -32,6 +33,8 @@ pub struct Consumed<'a> {
     pub timestamp: i64,
     pub batch: &'a BatchHeader,
     pub record: Record<'a>,
+    /// Known only with [`Reader::marks_uncommitted`].
+    pub uncommitted: Option<Uncommitted>,
 }
 
 impl Consumed<'_> {
@@ -49,15 +52,22 @@ impl Consumed<'_> {
             has_room.then(|| json!([shown(header.key), header.value.map(shown)]))
         });
         let headers: Vec<_> = headers.collect();
-        json!({
+        let mut json = json!({
             "topic": self.topic_partition.0, "partition": self.topic_partition.1, "offset": self.offset, "time": time(self.timestamp),
             "key": self.record.key.map(shown), "value": self.record.value.map(shown), "headers": headers,
-        })
+        });
+        if let Some(uncommitted) = self.uncommitted {
+            json["transaction"] = uncommitted.name().into();
+        }
+        json
     }
 }
 
 /// A callback that receives a record and returns whether it wants more.
 pub type RecordCallback<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
+
+/// What a fetch returned for a partition. Its only error code can be `OFFSET_OUT_OF_RANGE`.
+type Fetched = (TopicPartition, fetch_response::PartitionData);
 
 #[derive(Debug)]
 pub struct Reader {
@@ -71,6 +81,10 @@ pub struct Reader {
     pub leaders_max: usize,
     /// If set, a poll finds nothing while all partitions are offline, instead of failing after the retries.
     pub waits_for_leaders: bool,
+    /// If set, a reader that is not `read_committed` finds out which records are not committed.
+    pub marks_uncommitted: bool,
+    /// The last stable offsets of the partitions in which an open transaction withheld records from the last poll.
+    pub open_transactions: Offsets,
     /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
     had_records: bool,
 }
@@ -83,6 +97,8 @@ impl Reader {
             batch_bytes_max: DECOMPRESSED_BYTES_MAX,
             leaders_max: usize::MAX,
             waits_for_leaders: false,
+            marks_uncommitted: false,
+            open_transactions: Offsets::new(),
             had_records: true,
         }
     }
@@ -110,7 +126,30 @@ impl Reader {
         } else {
             wait_ms
         };
-        for (topic_partition, data) in cluster.retrying(|cluster| self.fetch(cluster, wait_ms))? {
+        let skips_aborted = cluster.reads_committed();
+        // A broker lists the aborted transactions only for `read_committed`, but it also returns their records.
+        let isolation_level = if skips_aborted || self.marks_uncommitted {
+            READ_COMMITTED
+        } else {
+            READ_UNCOMMITTED
+        };
+        let mut found =
+            cluster.retrying(|cluster| self.fetch(cluster, None, isolation_level, wait_ms))?;
+        let open = if isolation_level == READ_COMMITTED {
+            self.withholding_transactions(&found)
+        } else {
+            Offsets::new()
+        };
+        if skips_aborted {
+            self.open_transactions.clone_from(&open);
+        } else if !open.is_empty() {
+            found.retain(|(topic_partition, _)| !open.contains_key(topic_partition));
+            found.extend(
+                cluster
+                    .retrying(|cluster| self.fetch(cluster, Some(&open), READ_UNCOMMITTED, 0))?,
+            );
+        }
+        for (topic_partition, data) in found {
             let Some(position) = self.positions.get(&topic_partition) else {
                 continue;
             };
@@ -121,21 +160,49 @@ impl Reader {
                     &Offsets::new(),
                 )?;
                 self.positions.extend(nearest);
-            } else if !self.deliver(&topic_partition, data, on_record)? {
+                continue;
+            }
+            let transactions = if open.contains_key(&topic_partition) {
+                Transactions::unstable()
+            } else {
+                Transactions::stable(data.aborted_transactions.unwrap_or_default())
+            };
+            let records = data.records.unwrap_or_default();
+            if !self.deliver(
+                &topic_partition,
+                &records,
+                transactions,
+                skips_aborted,
+                on_record,
+            )? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Fetches from the leaders. The only error code that can remain in the result is `OFFSET_OUT_OF_RANGE`.
+    /// The last stable offset of each partition whose next record is not below it.
+    fn withholding_transactions(&self, found: &[Fetched]) -> Offsets {
+        let withholding = found.iter().filter(|(topic_partition, data)| {
+            let unstable = data.last_stable_offset..data.high_watermark;
+            let position = self.positions.get(topic_partition);
+            data.error_code == 0
+                && data.last_stable_offset >= 0
+                && position.is_some_and(|position| unstable.contains(position))
+        });
+        withholding
+            .map(|(topic_partition, data)| (topic_partition.clone(), data.last_stable_offset))
+            .collect()
+    }
+
+    /// Fetches the unfinished partitions from their leaders, or `only` some of them.
     fn fetch(
         &self,
         cluster: &mut Cluster,
+        only: Option<&Offsets>,
+        isolation_level: i8,
         wait_ms: u16,
-    ) -> Result<Vec<(TopicPartition, fetch_response::PartitionData)>> {
-        let isolation_level =
-            (cluster.property("isolation.level") == Some("read_committed")).into();
+    ) -> Result<Vec<Fetched>> {
         let partition_max_bytes = cluster.number("max.partition.fetch.bytes", PARTITION_BYTES)?;
         // An offline partition must not hold up the others.
         let mut online = Vec::from_iter(self.unfinished());
@@ -145,6 +212,9 @@ impl Reader {
                 check(ErrorCode::LeaderNotAvailable.code())?;
             }
             cluster.pause(Duration::from_millis(wait_ms.into()));
+        }
+        if let Some(only) = only {
+            online.retain(|(topic_partition, _)| only.contains_key(topic_partition));
         }
         let entries = online.into_iter().map(|(topic_partition, offset)| {
             (
@@ -201,26 +271,23 @@ impl Reader {
     fn deliver(
         &mut self,
         topic_partition: &TopicPartition,
-        data: fetch_response::PartitionData,
+        records: &[u8],
+        mut transactions: Transactions,
+        skips_aborted: bool,
         on_record: RecordCallback<'_>,
     ) -> Result<bool> {
         let end = self.ends.get(topic_partition).copied().unwrap_or(i64::MAX);
         let position = self.positions.entry(topic_partition.clone()).or_default();
-        let mut aborted = data.aborted_transactions.unwrap_or_default();
-        let records = data.records.unwrap_or_default();
-        for (_, header, batch) in BatchIter::new(&records) {
+        for (_, header, batch) in BatchIter::new(records) {
             self.had_records = true;
             if header.base_offset >= end {
                 *position = end.max(*position);
                 break;
             }
             check_crc(batch, &header)?;
-            let covers_batch = |txn: &fetch_response::AbortedTransaction| {
-                txn.producer_id == header.producer_id && txn.first_offset <= header.last_offset()
-            };
-            if header.is_control() {
-                aborted.retain(|txn| !covers_batch(txn));
-            } else if !(header.is_transactional() && aborted.iter().any(covers_batch)) {
+            let uncommitted = transactions.classify(&header);
+            let is_skipped = header.is_control() || (skips_aborted && uncommitted.is_some());
+            if !is_skipped {
                 let unreadable = || {
                     let index = topic_partition.1;
                     let first = header.base_offset;
@@ -247,6 +314,7 @@ impl Reader {
                         timestamp,
                         batch: &header,
                         record,
+                        uncommitted,
                     })?;
                     *position = offset + 1;
                     if !wants_more {

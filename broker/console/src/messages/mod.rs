@@ -16,7 +16,7 @@ use admin::cluster::{Cluster, TopicPartition};
 use anyhow::{Result, ensure};
 use schemas::{Decoder, Decoding};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) use self::download::Download;
 use self::rendering::Renderer;
@@ -41,6 +41,9 @@ pub(crate) struct Search {
     next: Option<BTreeMap<i32, i64>>,
     /// Whether this is a live view, which skips to the log end when it falls behind. Only for `Order::Oldest`.
     live: bool,
+    /// Whether the records of aborted and open transactions are included, with a mark.
+    #[serde(default)]
+    uncommitted: bool,
     #[serde(default)]
     order: Order,
     key_decoding: Option<DecodingName>,
@@ -78,11 +81,17 @@ impl Search {
         for (_, index) in &online {
             offline.remove(index);
         }
+        if !self.uncommitted {
+            cluster.set_property("isolation.level", Some("read_committed"));
+        }
+        let readable = cluster.resolve_end(&online, Position::Offset(i64::MAX))?;
+        let ends = indexed(readable.offsets);
         let mut renderer = Renderer::new(&self, decoder);
         let mut page = match self.order {
-            Order::Oldest => oldest_first::page(&self, cluster, &online, &mut renderer)?,
-            Order::Newest => newest_first::page(&self, cluster, &online, &mut renderer)?,
+            Order::Oldest => oldest_first::page(&self, cluster, &online, ends, &mut renderer)?,
+            Order::Newest => newest_first::page(&self, cluster, &online, &ends, &mut renderer)?,
         };
+        page["openTransactions"] = json!(indexed(readable.open_transactions));
         page["offline"] = offline.into_iter().collect();
         page["undecoded"] = renderer.has_searched_undecoded.into();
         Ok(page)

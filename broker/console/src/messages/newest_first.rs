@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admin::cluster::offsets::{Offsets, Position};
+use admin::cluster::offsets::Position;
 use admin::cluster::{Cluster, TopicPartition};
 use anyhow::{Result, ensure};
-use protocol::list_offsets::{EARLIEST, LATEST};
+use protocol::list_offsets::EARLIEST;
 use serde_json::{Value, json};
 
 use super::merge::{Merge, Scanned};
@@ -52,11 +52,11 @@ pub(super) fn page(
     search: &Search,
     cluster: &mut Cluster,
     partitions: &[TopicPartition],
+    ends: &BTreeMap<i32, i64>,
     renderer: &mut Renderer<'_>,
 ) -> Result<Value> {
     let topic = &search.topic.0;
     let starts = indexed(cluster.offsets_at(partitions, EARLIEST)?);
-    let ends = indexed(cluster.offsets_at(partitions, LATEST)?);
     let mut next = search.next_offsets(partitions, |new, from| {
         first_offsets_to_omit(cluster, new, from)
     })?;
@@ -103,7 +103,7 @@ fn first_offsets_to_omit(
     } else {
         from
     };
-    let offsets = cluster.resolve_position(partitions, position, &Offsets::new())?;
+    let offsets = cluster.resolve_start(partitions, position)?;
     Ok(indexed(offsets))
 }
 

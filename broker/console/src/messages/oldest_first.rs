@@ -1,9 +1,9 @@
 //! A page of a search that goes forwards, partition by partition. Shell.
 
-use admin::cluster::offsets::Offsets;
+use std::collections::BTreeMap;
+
 use admin::cluster::{Cluster, TopicPartition};
 use anyhow::Result;
-use protocol::list_offsets::LATEST;
 use serde_json::{Value, json};
 
 use super::reading::{FETCH_WAIT_MS, bounded_reader};
@@ -17,14 +17,12 @@ pub(super) fn page(
     search: &Search,
     cluster: &mut Cluster,
     partitions: &[TopicPartition],
+    ends: BTreeMap<i32, i64>,
     renderer: &mut Renderer<'_>,
 ) -> Result<Value> {
     let mut next = search.next_offsets(partitions, |new, from| {
-        cluster
-            .resolve_position(new, from, &Offsets::new())
-            .map(indexed)
+        cluster.resolve_start(new, from).map(indexed)
     })?;
-    let ends = indexed(cluster.offsets_at(partitions, LATEST)?);
     let deadline = renderer.now() + SEARCH_TIME;
     let ranges = ends
         .iter()

@@ -22,6 +22,7 @@ pub(super) fn bounded_reader(
     let mut reader = Reader::new(Offsets::new());
     reader.batch_bytes_max = BATCH_BYTES_MAX;
     reader.leaders_max = LEADERS_MAX;
+    reader.marks_uncommitted = true;
     for (index, range) in ranges {
         let topic_partition = (topic.to_owned(), index);
         reader

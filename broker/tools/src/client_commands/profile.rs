@@ -108,12 +108,6 @@ impl ProfileAction {
                 };
                 let properties = changes.apply(stored)?;
                 store.write(name, &properties)?;
-                if let Some(group) = properties.get("group.id") {
-                    warn(&format!(
-                        "with this profile, `consume` joins group {group:?} and commits its offsets; to prevent that, run \
-                         `millrace profile set {name} --unset group.id`"
-                    ));
-                }
                 let verb = if exists { "Updated" } else { "Created" };
                 output.confirm(&format!("{verb} profile {name}."))
             }

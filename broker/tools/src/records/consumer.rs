@@ -15,6 +15,7 @@ use runtime::clock;
 
 use crate::name_pattern::NamePattern;
 use crate::output::Interruption;
+use crate::records::open_transactions::{TransactionWaits, describe};
 
 /// The interval of heartbeats, commits and checks for new partitions.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -60,6 +61,10 @@ pub(crate) struct Consumer {
     /// The limit for the last commit and for leaving the group.
     pub(crate) close_timeout: Option<Duration>,
     pub(crate) count: u64,
+    /// If set, uncommitted records are marked, and a wait for an open transaction is reported. Kafka's scripts do neither.
+    pub(crate) explains_transactions: bool,
+    /// The offsets of the open transactions that it has stopped at, instead of reaching `until` or the last record.
+    pub(crate) open_transactions: Offsets,
     reader: Reader,
     /// Assigned partitions without a leader. One that was offline when it was assigned has no position yet.
     offline: Vec<TopicPartition>,
@@ -77,6 +82,8 @@ impl Consumer {
             idle_timeout: None,
             close_timeout: None,
             count: 0,
+            explains_transactions: false,
+            open_transactions: Offsets::new(),
             reader: Reader::new(Offsets::new()),
             offline: Vec::new(),
             committed: Offsets::new(),
@@ -92,6 +99,7 @@ impl Consumer {
             .map(|group| Membership::new(group, cluster))
             .transpose()?;
         self.reader.waits_for_leaders = self.until.is_none();
+        self.reader.marks_uncommitted = self.explains_transactions;
         let read = self.read(cluster, listener);
         if let Some(timeout) = self.close_timeout {
             cluster.deadline = Some(clock::monotonic() + timeout);
@@ -115,6 +123,7 @@ impl Consumer {
         let mut next_heartbeat_at = Duration::ZERO;
         let mut last_record_at = clock::monotonic();
         let mut notice_at = self.until.map(|_| last_record_at + ASSIGNMENT_NOTICE_DELAY);
+        let mut waits = TransactionWaits::default();
         while self.count_max != Some(self.count) && !interruption.has_arrived() {
             if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
                 let polled = self.poll_membership(cluster, listener);
@@ -140,6 +149,10 @@ impl Consumer {
                 Ok(self.count_max != Some(self.count))
             });
             self.skip_deleted_topic(polled.map(drop))?;
+            let overdue = waits.overdue(&self.reader.open_transactions, clock::monotonic());
+            if self.explains_transactions && !overdue.is_empty() {
+                errln!("Waiting for {}", describe(&overdue));
+            }
             if self.count > before {
                 listener(Event::Fetched)?;
                 last_record_at = clock::monotonic();
@@ -147,6 +160,8 @@ impl Consumer {
                 .idle_timeout
                 .is_some_and(|limit| clock::monotonic() > last_record_at + limit)
             {
+                self.open_transactions
+                    .append(&mut self.reader.open_transactions);
                 break;
             }
         }
@@ -204,12 +219,7 @@ impl Consumer {
         if assigned.is_empty() {
             return Ok(());
         }
-        let mut added = if self.from == Position::Offset(i64::MAX) {
-            // With `read_committed`, the records of open transactions are still to come.
-            cluster.resolve_end(&assigned, self.from)?
-        } else {
-            cluster.resolve_position(&assigned, self.from, &Offsets::new())?
-        };
+        let mut added = cluster.resolve_start(&assigned, self.from)?;
         if let Some(member) = &self.membership {
             added.extend(
                 cluster
@@ -220,7 +230,8 @@ impl Consumer {
         }
         if let Some(until) = self.until {
             let ends = cluster.resolve_end(&assigned, until)?;
-            for (partition, end) in ends {
+            self.open_transactions.extend(ends.open_transactions);
+            for (partition, end) in ends.offsets {
                 self.reader.ends.entry(partition).or_insert(end);
             }
         }

@@ -2,4 +2,5 @@
 
 pub(crate) mod consumer;
 pub(crate) mod lines;
+pub(crate) mod open_transactions;
 pub(crate) mod share_consumer;

@@ -25,16 +25,16 @@ struct Candidate {
 /// The last records of each partition, in the order of their offsets.
 type Candidates = BTreeMap<TopicPartition, Vec<Candidate>>;
 
-/// The lines of the newest `count` records between two positions, oldest first.
+/// The lines of the newest `count` records between a position and the `ends` of some partitions, oldest first.
 pub(super) fn read(
     cluster: &mut Cluster,
-    partitions: &[TopicPartition],
-    (from, until): (Position, Position),
+    from: Position,
+    ends: Offsets,
     count: usize,
     line: impl Fn(&Consumed<'_>) -> Result<Vec<u8>>,
 ) -> Result<Vec<Vec<u8>>> {
-    let starts = cluster.resolve_position(partitions, from, &Offsets::new())?;
-    let ends = cluster.resolve_end(partitions, until)?;
+    let partitions: Vec<_> = ends.keys().cloned().collect();
+    let starts = cluster.resolve_start(&partitions, from)?;
     let candidates = candidates(cluster, &starts, ends.clone(), count)?;
     let selected = newest(&candidates, count);
     let mut starts = Offsets::new();
@@ -132,6 +132,7 @@ fn read_ranges(
 ) -> Result<()> {
     let mut reader = Reader::new(starts);
     reader.ends = ends;
+    reader.marks_uncommitted = true;
     while reader.unfinished().next().is_some() {
         reader.poll(cluster, WAIT_MS, &mut |consumed| {
             on_record(consumed).map(|()| true)

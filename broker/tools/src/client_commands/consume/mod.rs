@@ -8,7 +8,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use admin::cluster::denial::Access;
-use admin::cluster::offsets::Position;
+use admin::cluster::offsets::{Offsets, Position};
 use admin::cluster::{Cluster, TopicPartition};
 use admin::partial::despite_unreachable_brokers;
 use admin::records::reader::Consumed;
@@ -25,18 +25,21 @@ use self::template::Template;
 use crate::client_commands::report::Output;
 use crate::client_commands::{Action, selection};
 use crate::name_pattern::NamePattern;
+use crate::output::warn;
 use crate::records::consumer::{Consumer, Event, RefusedRecord, Source};
+use crate::records::open_transactions::describe;
 use crate::target::PROFILE_PROPERTY;
 use crate::text::seconds;
 
 const RAW: &str = "raw";
+const UNCOMMITTED: &str = "read_uncommitted";
 
 #[derive(Args, Debug)]
 #[command(
     after_help = "A position is start, end, an offset, -N for N offsets before the end of each partition, a time such as \
     2026-01-31 or 2026-01-31T12:00:00 (UTC, unless it has a zone), or an age such as -15m.\n\n\
     A format has %t topic, %p partition, %o offset, %d time, %T time in milliseconds, %k key, %v or %s value, %K and %S their \
-    sizes, %h headers, %%, and the escapes \\n, \\r, \\t, \\0 and \\\\."
+    sizes, %h headers, %x `aborted` or `unstable` for an uncommitted record, %%, and the escapes \\n, \\r, \\t, \\0 and \\\\."
 )]
 pub(crate) struct ConsumeArguments {
     #[arg(required = true)]
@@ -64,6 +67,9 @@ pub(crate) struct ConsumeArguments {
     /// Consume as a member of this group, and commit offsets
     #[arg(short, long)]
     group: Option<String>,
+    /// Also print the records of aborted and open transactions, which --json and %x mark
+    #[arg(long)]
+    uncommitted: bool,
     /// Exit after this many records
     #[arg(short = 'n', long)]
     count: Option<u64>,
@@ -110,14 +116,14 @@ impl Action for ConsumeArguments {
             self.partition.is_none() || self.topics.len() == 1,
             "--partition needs a single topic"
         );
-        cluster.set_property("group.id", self.group.as_deref());
+        self.set_properties(cluster);
         let printer = self.printer(cluster, output.is_json)?;
         let line = |consumed: &Consumed<'_>| printer.line(consumed);
         if let Some(count) = self.last {
             self.print_last(cluster, count, line, output)?;
         } else {
             let source = match self.partition {
-                _ if self.until.is_some() && cluster.property("group.id").is_none() => {
+                _ if self.until.is_some() && self.group.is_none() => {
                     Source::Partitions(self.readable_partitions(cluster, output)?)
                 }
                 Some(index) => Source::Partition((self.topics.remove(0), index)),
@@ -137,7 +143,11 @@ impl Action for ConsumeArguments {
             consumer.until = self.until;
             consumer.count_max = self.count;
             consumer.idle_timeout = self.idle.map(|seconds| Duration::from_secs(seconds.into()));
+            consumer.explains_transactions = true;
             print_records(cluster, &mut consumer, line)?;
+            if self.count != Some(consumer.count) {
+                warn_of_withheld_records(&consumer.open_transactions);
+            }
         }
         match printer.undecodable() {
             0 => Ok(()),
@@ -148,7 +158,27 @@ impl Action for ConsumeArguments {
     }
 }
 
+fn warn_of_withheld_records(open_transactions: &Offsets) {
+    if !open_transactions.is_empty() {
+        let cause = describe(open_transactions);
+        warn(&format!("later records were not read, because of {cause}"));
+    }
+}
+
 impl ConsumeArguments {
+    fn set_properties(&self, cluster: &mut Cluster) {
+        // The properties may be an application's, whose group must keep its offsets.
+        cluster.properties.remove("group.id");
+        cluster.set_property("group.id", self.group.as_deref());
+        let level = if self.uncommitted || cluster.property("isolation.level") == Some(UNCOMMITTED)
+        {
+            UNCOMMITTED
+        } else {
+            "read_committed"
+        };
+        cluster.set_property("isolation.level", Some(level));
+    }
+
     fn printer(&self, cluster: &Cluster, is_json: bool) -> Result<Printer> {
         ensure!(
             !is_json || self.format.is_none(),
@@ -227,11 +257,14 @@ impl ConsumeArguments {
     ) -> Result<()> {
         let online = self.readable_partitions(cluster, output)?;
         let until = self.until.unwrap_or(Position::Offset(i64::MAX));
+        let ends = cluster.resolve_end(&online, until)?;
         let mut writer = RecordWriter::new();
-        for line in last::read(cluster, &online, (self.from, until), count, line)? {
+        for line in last::read(cluster, self.from, ends.offsets, count, line)? {
             writer.write(&line)?;
         }
-        Ok(writer.out.flush()?)
+        writer.out.flush()?;
+        warn_of_withheld_records(&ends.open_transactions);
+        Ok(())
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 
 use admin::cluster::limits::MemoryLimit;
+use admin::records::isolation::Uncommitted;
 use admin::records::reader::Consumed;
 use admin::text::time;
 use anyhow::Result;
@@ -108,6 +109,13 @@ impl Printer {
                 )?,
                 Part::KeySize => write!(line, "{}", size(record.key))?,
                 Part::ValueSize => write!(line, "{}", size(record.value))?,
+                Part::Transaction => {
+                    write!(
+                        line,
+                        "{}",
+                        consumed.uncommitted.map_or("", Uncommitted::name)
+                    )?;
+                }
                 Part::Headers => {
                     for (index, header) in record.headers.into_iter().enumerate() {
                         line.extend((index > 0).then_some(b','));

@@ -15,6 +15,7 @@ pub(super) enum Part {
     KeySize,
     ValueSize,
     Headers,
+    Transaction,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ impl FromStr for Template {
         while let Some(character) = characters.next() {
             parts.push(match character {
                 '%' => placeholder(characters.next())
-                    .ok_or("expected one of t, p, o, d, T, k, v, s, K, S, h and % after %")?,
+                    .ok_or("expected one of t, p, o, d, T, k, v, s, K, S, h, x and % after %")?,
                 '\\' => Part::Character(
                     escape(characters.next()).ok_or(r"expected one of n, r, t, 0 and \ after \")?,
                 ),
@@ -62,6 +63,7 @@ fn placeholder(letter: Option<char>) -> Option<Part> {
         'K' => Part::KeySize,
         'S' => Part::ValueSize,
         'h' => Part::Headers,
+        'x' => Part::Transaction,
         '%' => Part::Character('%'),
         _ => return None,
     })
@@ -91,7 +93,7 @@ mod tests {
             Part::Character('\n'),
         ];
         assert_eq!(r"%k%%%s\n".parse(), Ok(Template(expected.to_vec())));
-        for wrong in ["", "json", "%v%", "%x", r"%v\q"] {
+        for wrong in ["", "json", "%v%", "%y", r"%v\q"] {
             assert!(wrong.parse::<Template>().is_err(), "{wrong}");
         }
     }
