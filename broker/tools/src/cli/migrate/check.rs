@@ -21,7 +21,7 @@ use crate::cli::write_output;
 const BLOCKED: u8 = 3;
 
 pub(super) fn run(cluster: &mut Cluster, arguments: &CheckArguments) -> Result<u8> {
-    let features = inspect::features(cluster)?;
+    let features = cluster.features()?;
     let (findings, files) = if readiness::is_kraft(&features) {
         let survey = inspect::survey(cluster, features)?;
         let files = node_files(&survey);

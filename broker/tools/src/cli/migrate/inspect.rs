@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
 use admin::cluster::error::check;
+use admin::cluster::features::api_versions;
 use anyhow::{Context as _, Result};
 use metadata::image::METADATA_VERSION;
 use operations::describe::{
@@ -15,8 +16,7 @@ use operations::state::{ClusterState, Partition};
 use protocol::list_offsets::EARLIEST;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::{
-    ApiVersionsRequest, ApiVersionsResponse, DescribeConfigsResourceResult, FetchRequest,
-    FetchResponse,
+    ApiVersionsResponse, DescribeConfigsResourceResult, FetchRequest, FetchResponse,
 };
 
 use super::survey::{KafkaBroker, MessageFormats, Survey, is_millrace};
@@ -26,16 +26,6 @@ const FETCHES_MAX: usize = 50;
 /// The position of the magic byte, which is the same in all message formats.
 const MAGIC_POSITION: usize = 16;
 const CURRENT_MAGIC: u8 = 2;
-
-/// The finalized feature levels.
-pub(super) fn features(cluster: &mut Cluster) -> Result<BTreeMap<String, i16>> {
-    let response = cluster.call_with_failover(&api_versions())?;
-    check(response.error_code)?;
-    let features = response.finalized_features.into_iter();
-    Ok(features
-        .map(|feature| (feature.name, feature.max_version_level))
-        .collect())
-}
 
 pub(super) fn survey(cluster: &mut Cluster, features: BTreeMap<String, i16>) -> Result<Survey> {
     let (mut state, _) = all_partitions(cluster)?;
@@ -87,14 +77,6 @@ pub(super) fn millrace_brokers(
 fn broker_configs(cluster: &mut Cluster, id: i32) -> Result<Vec<DescribeConfigsResourceResult>> {
     let configs = cluster.configs(Kind::Broker, &id.to_string());
     configs.with_context(|| format!("cannot describe the configs of broker {id}"))
-}
-
-fn api_versions() -> ApiVersionsRequest {
-    ApiVersionsRequest {
-        client_software_name: env!("CARGO_PKG_NAME").to_owned(),
-        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
-        ..Default::default()
-    }
 }
 
 fn newest_level(response: &ApiVersionsResponse) -> i16 {

@@ -20,7 +20,7 @@ use crate::cli::row::Row;
 
 pub(super) fn run(cluster: &mut Cluster, arguments: &RunArguments) -> Result<()> {
     ensure!(
-        readiness::is_kraft(&inspect::features(cluster)?),
+        readiness::is_kraft(&cluster.features()?),
         readiness::NOT_KRAFT
     );
     let (state, sizes) = inspect::all_partitions(cluster)?;
