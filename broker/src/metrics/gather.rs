@@ -73,6 +73,7 @@ pub(super) struct ShardWork {
     pub(super) request_bytes: usize,
     pub(super) producer_bytes: usize,
     pub(super) evicted_producers: u64,
+    pub(super) refused_producer_batches: u64,
     pub(super) leaders: usize,
     pub(super) replicas: usize,
 }
@@ -283,6 +284,7 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     for store in shard.disks.stores() {
         work.producer_bytes += store.producer_bytes();
         work.evicted_producers += store.evicted_producers();
+        work.refused_producer_batches += store.refused_producer_batches();
     }
     let (image, node_id) = (shard.image(), shard.settings.node_id);
     for topic in image.topics.iter() {

@@ -411,6 +411,8 @@ impl Partition {
             AppendError::Sequence(SequenceError::StaleCoordinator { .. }) => {
                 ErrorCode::TransactionCoordinatorFenced
             }
+            // Every client retries this, and none looks for another leader.
+            AppendError::TooManyProducers => ErrorCode::NotEnoughReplicas,
             AppendError::Corrupt(_) => ErrorCode::CorruptMessage,
             AppendError::NotNext { .. } => ErrorCode::UnknownServerError,
             AppendError::BatchTooLarge { .. } => ErrorCode::MessageTooLarge,

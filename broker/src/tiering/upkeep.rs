@@ -236,7 +236,7 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log, lag: CopyLag, now_ms: i64) -> R
     let before = whole_before(from)
         .or_else(|| whole_before(local.base_offset))
         .map(|link| link.segment);
-    let producers_max = log.store().producers_max(log.config().producers_max);
+    let producers_max = log.store().producers_max();
     let expiry = Expiry {
         now_ms: clock::now_ms(),
         expiration_ms: log.config().producer_expiration_ms,

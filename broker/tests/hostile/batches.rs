@@ -523,9 +523,15 @@ fn many_producers_are_bounded_by_the_setting() {
         let request = requests::produce(CANARY_TOPIC, 1, vec![(0, Some(batch))]);
         client.send_request(9, &request);
         if producer_id % 30 == 29 {
-            for _ in 0..30 {
+            for sent in producer_id - 29..=producer_id {
                 let response = client.response::<protocol::messages::ProduceRequest>(9);
-                assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+                let code = response.responses[0].partition_responses[0].error_code;
+                let expected = if sent < 1_000 {
+                    ErrorCode::None
+                } else {
+                    ErrorCode::NotEnoughReplicas
+                };
+                assert_eq!(ErrorCode::from_code(code), Some(expected));
             }
         }
     }

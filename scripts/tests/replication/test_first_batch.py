@@ -8,6 +8,7 @@ from harness.messages import delete_records_request
 from harness.topologies import ONE_REPLICA
 
 NONE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 3, 10, 45
+UNKNOWN_PRODUCER_ID = 59
 PARTITIONS = 4
 
 
@@ -26,7 +27,10 @@ def test_a_log_that_has_never_had_a_record_requires_the_sequence_zero(cluster, n
     """Any other log accepts any sequence from a producer that it does not know, whose state may have expired."""
     cluster.admin.create_topic("t")
     with node.connect() as connection:
-        assert [produce(connection, 0, 7, sequence) for sequence in (1, 0, 1)] == [OUT_OF_ORDER_SEQUENCE_NUMBER, 0, 0]
+        skipping = connection.produce("t", 0, record_batch([b"x"], producer_id=7, sequence=1))
+        assert skipping["error_code"] == UNKNOWN_PRODUCER_ID
+        assert skipping["log_start_offset"] == 0, "without it the Java client never raises its epoch"
+        assert [produce(connection, 0, 7, sequence) for sequence in (0, 1)] == [NONE, NONE]
         assert produce(connection, 0, 8, 5) == NONE
         connection.checked_call("DeleteRecords", 2, delete_records_request("t", 3))
         assert produce(connection, 0, 9, 5) == NONE

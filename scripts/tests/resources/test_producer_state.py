@@ -1,16 +1,18 @@
-"""Producer state expires and stays within its limit, on leaders and followers."""
+"""Producer state expires and is bounded, on leaders and followers, and keeps every producer that may retry."""
 
 import itertools
-import time
 
 import pytest
 
-from harness import MIB, Limits, Node, batches, error_codes, produce_request, record_batch, wait_until
+from harness import MIB, Node, batches, error_codes, produce_request, record_batch, wait_until
 
 STATE_BYTES = "millrace_shard_producer_state_bytes"
 UNVERIFIED = {"transaction.partition.verification.enable": False}
 FREQUENT_CHECKS = {"producer.id.expiration.check.interval.ms": 100}
 IN_TRANSACTION = 0
+NOT_ENOUGH_REPLICAS = 19
+MEMORY = 512 * MIB
+PARTITIONS = 100
 
 
 def producers(node: Node, partition: int = 0) -> set[int]:
@@ -76,41 +78,69 @@ def test_compaction_removes_the_empty_batches_of_expired_producers(cluster):
     wait_until(lambda: batches_after_a_write() < 10, "the empty batches are removed")
 
 
-def test_the_longest_idle_producers_of_all_partitions_are_evicted(cluster):
-    memory, partitions, count = 512 * MIB, 50, 2500
-    [node] = cluster.start(settings=UNVERIFIED, limits=Limits(memory=memory))
-    cluster.admin.create_topic("events", partitions)
+def start_with_little_memory(cluster, shards, settings=None):
+    [node] = cluster.start(shards=shards, settings=UNVERIFIED | {"millrace.memory.bytes": MEMORY} | (settings or {}))
+    cluster.admin.create_topic("events", PARTITIONS)
+    return node
+
+
+def errors_of_new_producer(connection, producer_id):
+    batch = record_batch([b"value"], producer_id=producer_id)
+    request = produce_request("events", dict.fromkeys(range(PARTITIONS), batch))
+    return error_codes(connection.call("Produce", 9, request))
+
+
+@pytest.mark.parametrize("shards", [1, pytest.param(4, marks=pytest.mark.long)])
+def test_a_topic_that_fills_the_state_is_refused_and_evicts_nobody(cluster, shards):
+    node = start_with_little_memory(cluster, shards)
+    cluster.admin.create_topic("payments")
+
+    def pay(producer_id):
+        with node.connect() as connection:
+            return connection.produce("payments", 0, record_batch([b"value"], producer_id=producer_id, timestamp=1000))
+
+    assert pay(1)["base_offset"] == 0
+    with node.connect() as connection:
+        errors = [errors_of_new_producer(connection, producer_id) for producer_id in range(1000, 2500)]
+    assert pay(1)["base_offset"] == 0, "the retry is a duplicate"
+    assert set().union(*errors) == errors[-1] == {NOT_ENOUGH_REPLICAS}
+    assert node.log_lines("refusing new producers.*events")
+    assert node.metric("millrace_shard_refused_producer_batches_total") > 0
+    for new_payer, clean in [(2, False), (3, True)]:
+        assert pay(new_payer)["base_offset"] == new_payer - 1
+        node.restart(clean=clean)
+        assert pay(1)["base_offset"] == 0
+        end_offsets = cluster.admin.end_offsets("events")
+        with node.connect() as connection:
+            assert errors_of_new_producer(connection, 1000) == set()
+            assert errors_of_new_producer(connection, 3000) == {NOT_ENOUGH_REPLICAS}
+        assert cluster.admin.end_offsets("events") == end_offsets
+        assert node.metric(STATE_BYTES) <= MEMORY / 16 * 1.01
+    assert node.metric("millrace_shard_evicted_producers_total") == 0
+
+
+def test_idle_producers_make_room(cluster):
+    """They are idle after five minutes, or after their expiration, for which the broker does not check here."""
+    node = start_with_little_memory(cluster, 1)
     begin_transaction(node)
-    for first, end in itertools.pairwise(range(1, count + 2, 50)):
-        produce_once(node, range(first, end), partitions)
-
-    def check_limit() -> None:
-        cluster.admin.end_offsets("events")
-        kept = producers(node)
-        assert 1 not in kept
-        assert kept >= {IN_TRANSACTION, *range(count - 1000, count + 1)}
-        assert node.metric(STATE_BYTES) <= memory / 16
-        produce_once(node, range(count, count + 1), partitions)
-        assert cluster.admin.end_offsets("events")[1] == count, "a retry is still a duplicate"
-
-    check_limit()
+    with node.connect() as connection:
+        refused = next(each for each in itertools.count(1) if errors_of_new_producer(connection, each))
+        cluster.admin.alter_brokers({"producer.id.expiration.ms": 1})
+        wait_until(lambda: not errors_of_new_producer(connection, refused), "the retry is accepted")
+    kept = producers(node)
+    assert 1 not in kept and kept >= {IN_TRANSACTION, refused}
+    assert node.metric(STATE_BYTES) <= MEMORY / 16
     assert node.metric("millrace_shard_evicted_producers_total") > 0
-    assert node.log_lines("evicted the state of the longest idle producers")
-    node.restart(clean=False)
-    check_limit()
 
 
-@pytest.mark.parametrize("clean", [True, False])
-def test_the_last_producer_is_not_evicted_first_after_a_restart(cluster, clean):
-    """It has the lowest id and the oldest timestamp."""
-    [node] = cluster.start(settings={"millrace.producers.max": 32})
-    cluster.admin.create_topic("events")
-    produce_once(node, range(100, 131))
-    time.sleep(0.01)  # the broker counts in milliseconds
-    old_event = record_batch([b"value"], producer_id=1, timestamp=1000)
-    with node.connect() as connection:
-        assert connection.produce("events", 0, old_event)["base_offset"] == 31
-    node.restart(clean=clean)
-    produce_once(node, range(99, 100))
-    with node.connect() as connection:
-        assert connection.produce("events", 0, old_event)["base_offset"] == 31
+def test_a_follower_beyond_its_limit_detects_the_retries_when_it_leads(cluster):
+    cluster.add("controller")
+    leader, follower = cluster.add("broker"), cluster.add("broker")
+    follower.settings["millrace.producers.max"] = 3
+    cluster.start()
+    cluster.admin.create_topic("events", assignment=[[leader.id, follower.id]])
+    produce_once(leader, range(10))
+    leader.stop()
+    assert cluster.admin.end_offsets("events") == {0: 10}
+    produce_once(follower, range(10))
+    assert cluster.admin.end_offsets("events") == {0: 10}

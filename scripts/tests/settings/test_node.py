@@ -93,15 +93,15 @@ def test_topics_and_partitions_are_limited(cluster):
     assert "millrace.topics.max" in create("fourth", 1)
 
 
-def test_the_longest_idle_producers_of_a_partition_are_evicted(cluster):
+def test_a_partition_at_its_limit_refuses_new_producers(cluster):
     [node] = cluster.start(settings={"millrace.producers.max": 3})
     cluster.admin.create_topic("events")
     with node.connect() as connection:
-        for producer_id in range(10):
-            assert not error_codes(connection.produce("events", 0, record_batch([b"value"], producer_id=producer_id)))
+        sent = [record_batch([b"value"], producer_id=producer_id) for producer_id in range(10)]
+        assert [not error_codes(connection.produce("events", 0, batch)) for batch in sent] == [True] * 3 + [False] * 7
         request = {"topics": [{"name": "events", "partition_indexes": [0]}]}
         [partition] = connection.call("DescribeProducers", 0, request)["topics"][0]["partitions"]
-    assert {producer["producer_id"] for producer in partition["active_producers"]} == {7, 8, 9}
+    assert {producer["producer_id"] for producer in partition["active_producers"]} == {0, 1, 2}
 
 
 @pytest.mark.parametrize("requests_max", [1, 3])

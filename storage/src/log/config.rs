@@ -20,7 +20,7 @@ pub struct LogConfig {
     pub timestamp_type: TimestampType,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
-    /// The maximum number of idempotent producers to track. The longest idle ones are evicted.
+    /// The maximum number of idempotent producers to track. Beyond it idle ones are evicted, or new ones refused.
     pub producers_max: usize,
     /// `retention.ms` and `retention.bytes`, where `cleanup.policy` has `delete`.
     pub retention: Retention,

@@ -7,7 +7,7 @@ use protocol::records::BatchHeader;
 
 use crate::log::indexes::derived::{AbortedFile, DerivedFiles};
 use crate::log::indexes::leader_epochs::LeaderEpochs;
-use crate::log::producer_state::producers::Producers;
+use crate::log::producer_state::producers::{Arrival, Producers};
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::producer_state::transactions::{TransactionEnd, Unsettled};
 use crate::log::reading::segment_files::SegmentFiles;
@@ -135,15 +135,13 @@ impl State {
         header: &BatchHeader,
         end: Option<TransactionEnd>,
         now_ms: i64,
-        producers_max: usize,
+        arrival: Arrival,
     ) {
         let Some(end) = end else {
-            self.producers.record(header, now_ms, producers_max);
+            self.producers.record(header, now_ms, arrival);
             return;
         };
-        let ended = self
-            .producers
-            .record_marker(header, end, now_ms, producers_max);
+        let ended = self.producers.record_marker(header, end, now_ms, arrival);
         let Some(ended) = ended else { return };
         self.unsettled.note(ended);
         let open = self.producers.first_open_offset();

@@ -32,7 +32,7 @@ impl Store {
         }
         logs.push(Rc::downgrade(log));
         drop(logs);
-        self.producers_added(log.producers_count());
+        self.producers_added(log.id(), log.producers_count());
     }
 
     /// The approximate number of open logs.

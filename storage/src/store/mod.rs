@@ -21,6 +21,8 @@ mod memory;
 mod open_files;
 mod pace;
 mod producer_limit;
+mod producer_shares;
+mod refused_sequences;
 mod removal;
 mod set_aside;
 mod space;

@@ -1,35 +1,62 @@
-//! Limits the producer state of all logs of a store together. Shell; `log::producer_state::producers` selects the
-//! producers to evict.
+//! Limits the producer state of all logs of a store together. At the limit it evicts idle producers. If too few are idle,
+//! the state is full, and `producer_shares` says who is refused. Shell; `log::producer_state::eviction` selects the producers.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_lock::{Semaphore, SemaphoreGuardArc};
+use foldhash::HashMap;
+use protocol::records::BatchHeader;
 
 use super::Store;
-use crate::log::producer_state::producers::{
-    EVICTED_ONE_IN, PRODUCER_MEMORY_BYTES, newest_to_evict,
-};
-use runtime::clock;
+use super::producer_shares::{ProducerShares, kept_by_each};
+use super::refused_sequences::{RefusedSequences, Sender};
+use crate::log::producer_state::eviction::{EVICTED_ONE_IN, newest_to_evict};
+use crate::log::producer_state::idle_producers::current_second;
+use crate::log::producer_state::producers::PRODUCER_MEMORY_BYTES;
+use crate::log::{Log, LogId};
 
 /// A log's producers count only once it is open, and the snapshots of all logs may together exceed
 /// the limit by far. So only a few logs with a larger snapshot than this are loaded at a time.
 const SMALL_SNAPSHOT_BYTES: u64 = 8 * 1024;
 const LARGE_LOADS_MAX: usize = 4;
-const SHARED_LOAD_TIME_MS: u64 = 60_000;
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const LINE_INTERVAL_SECONDS: i64 = 60;
 
 #[derive(Debug)]
 pub(crate) struct ProducerLimit {
     producers_max: Cell<usize>,
     /// How many producers may be added before all are counted again.
     room: Cell<usize>,
-    evicted: Cell<u64>,
+    counted_second: Cell<i64>,
+    /// `None` unless the state is full.
+    shares: RefCell<Option<ProducerShares>>,
+    refused: RefCell<RefusedSequences>,
+    evicted_idle: Tally,
+    evicted_copies: Tally,
+    refused_batches: Tally,
     has_log_at_max: Cell<bool>,
-    next_warning: Cell<Duration>,
     large_loads: Arc<Semaphore>,
-    load_time_ms: Cell<i64>,
+}
+
+/// Counts an event that has a log line.
+#[derive(Debug, Default)]
+struct Tally {
+    count: Cell<u64>,
+    next_line_second: Cell<i64>,
+}
+
+impl Tally {
+    /// Returns whether the line is due.
+    fn add(&self, count: usize) -> bool {
+        self.count.update(|before| before + count as u64);
+        let now = current_second();
+        let is_due = count > 0 && now >= self.next_line_second.get();
+        if is_due {
+            self.next_line_second.set(now + LINE_INTERVAL_SECONDS);
+        }
+        is_due
+    }
 }
 
 impl Default for ProducerLimit {
@@ -37,11 +64,14 @@ impl Default for ProducerLimit {
         Self {
             producers_max: Cell::new(usize::MAX),
             room: Cell::default(),
-            evicted: Cell::default(),
+            counted_second: Cell::default(),
+            shares: RefCell::default(),
+            refused: RefCell::default(),
+            evicted_idle: Tally::default(),
+            evicted_copies: Tally::default(),
+            refused_batches: Tally::default(),
             has_log_at_max: Cell::default(),
-            next_warning: Cell::default(),
             large_loads: Arc::new(Semaphore::new(LARGE_LOADS_MAX)),
-            load_time_ms: Cell::default(),
         }
     }
 }
@@ -58,17 +88,6 @@ impl ProducerLimit {
         }
         Some(self.large_loads.acquire_arc().await)
     }
-
-    /// When the producers of a log that is loaded now count as having last written. Logs that are
-    /// loaded together share one time, or the first of them would lose all its producers.
-    pub(crate) fn load_time_ms(&self) -> i64 {
-        let shared = &self.load_time_ms;
-        let now_ms = clock::now_ms();
-        if now_ms.abs_diff(shared.get()) > SHARED_LOAD_TIME_MS {
-            shared.set(now_ms);
-        }
-        shared.get()
-    }
 }
 
 impl Store {
@@ -81,77 +100,163 @@ impl Store {
 
     /// The memory of the producer state of all logs.
     pub fn producer_bytes(&self) -> usize {
-        self.producers_count() * PRODUCER_MEMORY_BYTES
+        producers_count(&self.logs.open()) * PRODUCER_MEMORY_BYTES
     }
 
     /// How many producers the limit has evicted, counted once for each partition.
     pub fn evicted_producers(&self) -> u64 {
-        self.producer_limit.evicted.get()
+        let limit = &self.producer_limit;
+        limit.evicted_idle.count.get() + limit.evicted_copies.count.get()
     }
 
-    /// Whether a log that is at its own limit of producers was appended to since the last call.
+    /// How many batches of new producers were refused.
+    pub fn refused_producer_batches(&self) -> u64 {
+        self.producer_limit.refused_batches.count.get()
+    }
+
+    /// Whether a log that is at its own limit of producers has had a new one since the last call.
     pub fn take_log_at_producers_max(&self) -> bool {
         self.producer_limit.has_log_at_max.take()
     }
 
-    /// The most producers that one log can have, given its own limit.
-    pub fn producers_max(&self, of_log: usize) -> usize {
-        of_log.min(self.producer_limit.producers_max.get())
+    /// The limit, in producers.
+    pub fn producers_max(&self) -> usize {
+        self.producer_limit.producers_max.get()
     }
 
     /// Records that a log has more producers. The state of no log may be borrowed.
-    pub(crate) fn producers_added(&self, count: usize) {
-        let room = &self.producer_limit.room;
-        match room.get().checked_sub(count) {
-            Some(left) => room.set(left),
-            None => self.enforce_producer_limit(),
+    pub(crate) fn producers_added(&self, id: &LogId, count: usize) {
+        let limit = &self.producer_limit;
+        let Some(left) = limit.room.get().checked_sub(count) else {
+            return self.enforce_producer_limit();
+        };
+        limit.room.set(left);
+        if let Some(shares) = &mut *limit.shares.borrow_mut() {
+            shares.add(id.topic_id, count);
         }
     }
 
-    fn producers_count(&self) -> usize {
-        let logs = self.logs.open();
-        logs.iter().map(|log| log.producers_count()).sum()
+    /// Whether the leader of this log may take a new producer. The state of no log may be borrowed.
+    pub(crate) fn admits_producer_of(&self, id: &LogId) -> bool {
+        let limit = &self.producer_limit;
+        // Producers may have become idle, expired or left with their logs.
+        if limit.shares.borrow().is_some() && limit.counted_second.get() != current_second() {
+            self.enforce_producer_limit();
+        }
+        let shares = limit.shares.borrow();
+        shares
+            .as_ref()
+            .is_none_or(|shares| shares.admits(id.topic_id))
+    }
+
+    /// Records that the limit which follows from `setting` has refused a new producer's batch.
+    pub(crate) fn refuse_producer(&self, id: &LogId, batch: &BatchHeader, setting: &str) {
+        let (limit, sender) = (&self.producer_limit, Sender::new(id.partition_id(), batch));
+        (limit.refused.borrow_mut()).refuse(sender, batch.base_sequence);
+        if limit.refused_batches.add(1) {
+            tracing::warn!(
+                shard = self.options.shard,
+                topic = %id.topic,
+                "refusing new producers with NOT_ENOUGH_REPLICAS, because the producer state is full of producers \
+                 that may still retry; reuse the producers of this topic, or raise {setting}"
+            );
+        }
+    }
+
+    /// Whether no refused batch can precede this one of a new producer.
+    pub(crate) fn is_next_of_producer(&self, id: &LogId, batch: &BatchHeader) -> bool {
+        let mut refused = self.producer_limit.refused.borrow_mut();
+        refused.is_next(Sender::new(id.partition_id(), batch), batch.base_sequence)
     }
 
     fn enforce_producer_limit(&self) {
-        let limit = &self.producer_limit;
-        let (count, producers_max) = (self.producers_count(), limit.producers_max.get());
-        if count <= producers_max {
-            limit.room.set(producers_max - count);
-            return;
-        }
+        let (limit, producers_max) = (&self.producer_limit, self.producers_max());
         let step = producers_max / EVICTED_ONE_IN;
-        limit.room.set(step);
-        let logs = self.logs.open();
-        let mut writes = Vec::with_capacity(count);
-        for log in &logs {
-            writes.extend(log.producers_mut().evictable());
+        let mut logs = self.logs.open();
+        logs.retain(|log| !log.is_deleted());
+        if let Some(surplus) = producers_count(&logs).checked_sub(producers_max) {
+            self.evict_idle(&logs, surplus + step);
         }
-        // The most recent producers stay even if open transactions take the whole limit.
-        let surplus = (count - producers_max + step).min(writes.len().saturating_sub(step));
-        let Some(newest @ (written_ms, _)) = newest_to_evict(writes, surplus) else {
+        limit.counted_second.set(current_second());
+        if let Some(room) = (producers_max - 1).checked_sub(producers_count(&logs)) {
+            limit.room.set(room);
+            limit.shares.replace(None);
             return;
-        };
-        for log in &logs {
-            log.producers_mut().evict_through(newest);
         }
-        self.report_eviction(count - self.producers_count(), written_ms);
+        let count_shares = || {
+            let counts = logs
+                .iter()
+                .map(|log| (log.id().topic_id, log.producers_count()));
+            ProducerShares::new(producers_max, counts)
+        };
+        self.evict_copies(&logs, &count_shares());
+        limit.room.set(step);
+        limit.shares.replace(Some(count_shares()));
     }
 
-    fn report_eviction(&self, producers: usize, written_ms: i64) {
-        let (limit, now) = (&self.producer_limit, clock::monotonic());
-        limit.evicted.set(limit.evicted.get() + producers as u64);
-        if now < limit.next_warning.get() {
+    /// Evicts up to `count` idle producers, the longest idle first.
+    fn evict_idle(&self, logs: &[Rc<Log>], count: usize) {
+        let idle = logs.iter().flat_map(|log| log.idle_producers());
+        let Some(newest) = newest_to_evict(idle.collect(), count) else {
+            return;
+        };
+        let before = producers_count(logs);
+        for log in logs {
+            log.producers_mut().evict_through(newest);
+        }
+        let producers = before - producers_count(logs);
+        if self.producer_limit.evicted_idle.add(producers) {
+            tracing::info!(
+                shard = self.options.shard,
+                producers,
+                limit_bytes = self.producers_max() * PRODUCER_MEMORY_BYTES,
+                "evicted the state of the longest idle producers"
+            );
+        }
+    }
+
+    /// Keeps what followers copy, and what logs load, below the ceiling.
+    fn evict_copies(&self, logs: &[Rc<Log>], shares: &ProducerShares) {
+        let topics = shares.topics_with_surplus();
+        if topics.is_empty() {
             return;
         }
-        limit.next_warning.set(now + WARNING_INTERVAL);
-        tracing::warn!(
-            shard = self.options.shard,
-            producers,
-            idle_ms = clock::now_ms().saturating_sub(written_ms),
-            limit_bytes = limit.producers_max.get() * PRODUCER_MEMORY_BYTES,
-            "evicted the state of the longest idle producers, whose retries are no longer detected as duplicates; \
-             reuse producers, lower producer.id.expiration.ms or raise millrace.memory.bytes"
-        );
+        let mut by_topic: HashMap<_, Vec<_>> = HashMap::default();
+        for log in logs {
+            by_topic
+                .entry(log.id().topic_id)
+                .or_default()
+                .push(Rc::clone(log));
+        }
+        let mut evicted = 0;
+        for topic in topics {
+            let (logs, surplus) = (&by_topic[&topic], shares.surplus(topic, evicted));
+            if surplus == 0 {
+                break;
+            }
+            let copies = logs.iter().map(|log| log.producers_mut().copies_count());
+            let (kept, before) = (
+                kept_by_each(copies.collect(), surplus),
+                producers_count(logs),
+            );
+            for log in logs {
+                log.producers_mut().keep_newest_copies(kept);
+            }
+            let producers = before - producers_count(logs);
+            evicted += producers;
+            if self.producer_limit.evicted_copies.add(producers) {
+                tracing::warn!(
+                    shard = self.options.shard,
+                    topic = %logs[0].id().topic,
+                    producers,
+                    "evicted the earliest producers that this broker has copied or loaded, and would not detect their \
+                     retries; unless a replica is catching up, reuse producers or raise millrace.memory.bytes"
+                );
+            }
+        }
     }
+}
+
+fn producers_count(logs: &[Rc<Log>]) -> usize {
+    logs.iter().map(|log| log.producers_count()).sum()
 }

@@ -21,6 +21,7 @@ mod model;
 mod offline_partitions;
 mod old_records;
 mod other_readers;
+mod producer_limit;
 mod recovery_threads;
 mod relaxed;
 mod repair;

@@ -5,7 +5,7 @@ use std::mem;
 use anyhow::{Context as _, Result, ensure};
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 use storage::log::Copyable;
-use storage::log::producer_state::producers::{Expiry, Producers};
+use storage::log::producer_state::producers::{Arrival, Expiry, Producers};
 use storage::log::producer_state::transactions::TransactionEnd;
 use storage::log::reading::batch_rules::{OffsetOrder, check_epoch_up_to};
 
@@ -116,12 +116,13 @@ impl<'a> Scan<'a> {
         if header.base_offset < self.known_until {
             return Ok(());
         }
+        self.producers.limit_replay(self.producers_max);
         if !header.is_control() {
             self.producers
-                .record(&header, self.expiry.now_ms, self.producers_max);
+                .record(&header, self.expiry.now_ms, Arrival::REPLAYED);
         } else if let Some(end) = TransactionEnd::of_batch(batch, &header) {
             self.producers
-                .record_marker(&header, end, self.expiry.now_ms, self.producers_max);
+                .record_marker(&header, end, self.expiry.now_ms, Arrival::REPLAYED);
         }
         Ok(())
     }

@@ -55,7 +55,7 @@ Int "millrace.groups.per.coordinator.max" = "2147483647", ONE, ReadOnly, HONOURE
 Int "millrace.transactional.ids.per.coordinator.max" = "2147483647", ONE, ReadOnly, HONOURED,
     "Maximum number of transactional ids per partition of the transaction state topic; further ids are rejected. By default only memory limits them.";
 Long "millrace.producers.max" = "2147483647", ONE, ReadOnly, HONOURED,
-    "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first. By default only memory limits them.";
+    "Maximum number of idempotent producers whose state is kept for each partition. Beyond it, those that have been inactive for five minutes are evicted, or else new ones get a retriable error. By default only memory limits them.";
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
     "Free disk space below which produce requests are rejected and followers append only to internal topics, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
 Int "millrace.disk.writes.per.second" = null, Range::AtLeast(100), ReadOnly, HONOURED,

@@ -20,7 +20,9 @@ use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchHeader, NO_SEQUENCE};
 use storage::log::indexes::aborted::AbortedIndex;
-use storage::log::producer_state::producers::{Expiry, Producers, Sequence, SequenceError};
+use storage::log::producer_state::producers::{
+    Arrival, Expiry, Producers, Sequence, SequenceError,
+};
 use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 
 use crate::machine::{Decision, Machine as _, Now, Replay};
@@ -120,9 +122,12 @@ impl Partition {
         };
         match self.producers.check(&header, EXPIRY) {
             Err(SequenceError::StaleEpoch { .. }) => return false,
-            checked => assert_eq!(checked, Ok(Sequence::New), "SEQUENCE"),
+            checked => assert!(
+                matches!(checked, Ok(Sequence::First | Sequence::New)),
+                "SEQUENCE: {checked:?}"
+            ),
         }
-        self.producers.record(&header, 0, 1000);
+        self.producers.record(&header, 0, Arrival::REPLAYED);
         self.sequences.insert(key, used + count);
         let retried = self.producers.check(&header, EXPIRY);
         assert!(matches!(retried, Ok(Sequence::Duplicate(_))), "SEQUENCE");
@@ -143,7 +148,9 @@ impl Partition {
             epoch: marker.producer_epoch,
         };
         let header = self.header(producer, NO_SEQUENCE, 0b11 << 4);
-        let ended = self.producers.record_marker(&header, marker.end, 0, 1000);
+        let ended = self
+            .producers
+            .record_marker(&header, marker.end, 0, Arrival::REPLAYED);
         self.entries.push(Entry::Marker);
         if let Some(ended) = ended {
             let open = self.producers.first_open_offset();

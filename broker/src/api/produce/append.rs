@@ -170,9 +170,7 @@ impl Append {
         let partition = shard.check_access(self.id, open, Access::Produce)?;
         let producer = self.producer();
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
-        if self.skips_first_batch(shard, &partition) {
-            return Err(ErrorCode::OutOfOrderSequenceNumber);
-        }
+        self.check_first_batch(shard, &partition)?;
         let records = match &self.converted {
             Some(records) => &records[..],
             None => self.partition.records_in(body).unwrap_or_default(),

@@ -15,6 +15,7 @@ use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::records::BatchHeader;
 use runtime::clock;
+use storage::log::Log;
 
 use super::Produce;
 use super::append::Append;
@@ -52,19 +53,40 @@ impl Append {
         remember_refusal(owner, self.header(), &topic, self.id.index, error);
     }
 
+    /// Rejects a batch that skips its producer's first one.
     #[inline(always)]
-    pub(super) fn skips_first_batch(&self, owner: &Shard, partition: &Partition) -> bool {
+    pub(super) fn check_first_batch(
+        &self,
+        owner: &Shard,
+        partition: &Partition,
+    ) -> Result<(), ErrorCode> {
         let log = partition.log();
         let refused_here_at = refusal_before(owner, self, &TopicRef::Id(self.id.topic_id));
         let refused_at = refused_here_at.max(self.first_batch_refused_at);
-        let must_begin_at_zero = refused_at.is_some_and(|at| !partition.has_restarted_since(at))
-            || matches!(self.admission, Admission::Added)
-            || log.appended().get() == 0;
+        let is_first_expected = refused_at.is_some_and(|at| !partition.has_restarted_since(at))
+            || matches!(self.admission, Admission::Added);
         let batch = self.header();
-        must_begin_at_zero
+        let skips_first = (is_first_expected || log.appended().get() == 0)
             && batch.has_producer_id()
             && batch.base_sequence != 0
-            && log.producer(batch.producer_id).is_none()
+            && log.producer(batch.producer_id).is_none();
+        if skips_first {
+            return Err(skipping_error(log, is_first_expected));
+        }
+        Ok(())
+    }
+}
+
+#[cold]
+fn skipping_error(log: &Log, is_first_expected: bool) -> ErrorCode {
+    if !is_first_expected {
+        // Mostly the topic was deleted and created again. Clients then raise their epoch, and begin at 0.
+        ErrorCode::UnknownProducerId
+    } else if log.has_refused_producers() {
+        // The error of the first batch. Any other would abort a transaction that only has to wait.
+        ErrorCode::NotEnoughReplicas
+    } else {
+        ErrorCode::OutOfOrderSequenceNumber
     }
 }
 

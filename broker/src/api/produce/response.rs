@@ -18,11 +18,12 @@ use crate::shard::owners::query_owners;
 const PARTITION_RESPONSE_BYTES: usize = 36;
 
 /// The rejections whose response has the log start offset, as in Kafka.
-const ERRORS_WITH_LOG_START: [ErrorCode; 6] = [
+const ERRORS_WITH_LOG_START: [ErrorCode; 7] = [
     ErrorCode::InvalidRecord,
     ErrorCode::InvalidTimestamp,
     ErrorCode::NotEnoughReplicas,
     ErrorCode::OutOfOrderSequenceNumber,
+    ErrorCode::UnknownProducerId,
     ErrorCode::InvalidProducerEpoch,
     ErrorCode::InvalidTxnState,
 ];

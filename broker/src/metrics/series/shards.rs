@@ -82,6 +82,11 @@ const SERIES: &[Series] = &[
         |work| work.evicted_producers as f64,
     ),
     (
+        "millrace_shard_refused_producer_batches_total",
+        "Batches of new producers that got a retriable error because the producer state was full.",
+        |work| work.refused_producer_batches as f64,
+    ),
+    (
         "millrace_shard_leaders",
         "Partitions of the shard that this broker leads.",
         |work| work.leaders as f64,

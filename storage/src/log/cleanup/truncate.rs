@@ -245,7 +245,9 @@ impl Log {
         if offsets != before || end_offset < before.log_start {
             self.save_offsets(offsets).await.map_err(io)?;
         }
-        self.load_before(end_offset).await
+        let mut state = self.load_before(end_offset).await?;
+        state.producers.keep_ages_of(&self.state.borrow().producers);
+        Ok(state)
     }
 
     /// As [`list`], but waits for a descriptor: an error would take the log offline.
@@ -313,7 +315,7 @@ impl Log {
         let config = self.config.get();
         let rules = LoadRules {
             index_interval_bytes: config.index_interval_bytes,
-            producers_max: self.store.producers_max(config.producers_max),
+            producers_max: self.store.producers_max(),
             durable: DurableEnd::default(),
             end_offset,
         };
@@ -340,7 +342,7 @@ impl Log {
         };
         self.store.memory.freed(before.memory_bytes());
         self.store.memory.taken(self, memory);
-        self.store.producers_added(self.producers_count());
+        self.store.producers_added(&self.id, self.producers_count());
         self.reset_watermarks();
         self.check_invariants();
     }

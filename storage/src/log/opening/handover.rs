@@ -137,7 +137,7 @@ impl Log {
         }
         self.state.borrow_mut().unsettled = closed.unsettled;
         self.state.borrow_mut().producers = closed.producers;
-        self.store.producers_added(self.producers_count());
+        self.store.producers_added(&self.id, self.producers_count());
         self.forget_high_watermark();
         self.set_replicated(closed.high_watermark);
         true

@@ -24,7 +24,8 @@ use crate::log::partition_dir::{
     remove_deleted, repair_in_progress, topic_of, unlink_segment,
 };
 use crate::log::partition_offsets::PartitionOffsets;
-use crate::log::producer_state::producers::Producers;
+use crate::log::producer_state::idle_producers::current_second;
+use crate::log::producer_state::producers::{Arrival, Producers};
 use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 use crate::log::producer_state::transactions::{TransactionEnd, Unsettled};
 use crate::log::reading::window::{Window, open_direct};
@@ -119,7 +120,7 @@ impl Log {
         }
         let rules = LoadRules {
             index_interval_bytes: config.index_interval_bytes,
-            producers_max: store.producers_max(config.producers_max),
+            producers_max: store.producers_max(),
             durable: store.durable_end(&id),
             end_offset: i64::MAX,
         };
@@ -142,7 +143,6 @@ pub(in crate::log) async fn load_state(
     dir: &Path,
     rules: &LoadRules,
 ) -> Result<State, OpenError> {
-    let load_time_ms = store.producer_limit.load_time_ms();
     let ring = &store.ring;
     let io = OpenError::io(dir);
     if let Some(repair_error) = repair_in_progress(ring, dir).map_err(io)? {
@@ -208,7 +208,8 @@ pub(in crate::log) async fn load_state(
     loaded.epochs.truncate_from_end(loaded.end_offset);
     loaded.drop_deleted();
     loaded.epochs.truncate_from_start(offsets.earliest());
-    loaded.producers.estimate_last_writes(load_time_ms);
+    let now_ms = runtime::clock::now_ms();
+    loaded.producers.estimate_ages(now_ms, current_second());
     let loaded = loaded.settle(store, dir).await.map_err(io)?;
     loaded.into_state(store, dir).await.map_err(io)
 }
@@ -459,9 +460,9 @@ impl Loaded {
         aborted: &mut AbortedIndex,
     ) {
         let now_ms = runtime::clock::now_ms();
-        let producers_max = rules.producers_max;
+        self.producers.limit_replay(rules.producers_max);
         if !header.is_control() {
-            self.producers.record(header, now_ms, producers_max);
+            self.producers.record(header, now_ms, Arrival::REPLAYED);
             return;
         }
         let Some(end) = TransactionEnd::of_batch(batch, header) else {
@@ -469,7 +470,7 @@ impl Loaded {
         };
         let ended = self
             .producers
-            .record_marker(header, end, now_ms, producers_max);
+            .record_marker(header, end, now_ms, Arrival::REPLAYED);
         if let Some(ended) = ended {
             let open = self.producers.first_open_offset();
             aborted.note(&ended, open.unwrap_or_else(|| header.next_offset()));

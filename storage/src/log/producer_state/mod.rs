@@ -1,6 +1,7 @@
 //! The sequences and open transactions of producers, and their snapshots.
 
-pub(super) mod idle_producers;
+pub(crate) mod eviction;
+pub(crate) mod idle_producers;
 pub mod producer;
 pub mod producers;
 pub mod snapshot;

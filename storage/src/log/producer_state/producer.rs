@@ -6,6 +6,9 @@ pub const BATCHES_PER_PRODUCER: usize = 5;
 /// The coordinator epoch of a producer that has no transaction marker yet.
 pub const NO_COORDINATOR_EPOCH: i32 = -1;
 
+/// The last write of a producer of which the log has only markers.
+pub(in crate::log) const NEVER_WRITTEN: i64 = i64::MIN;
+
 /// Whether this is the largest epoch, which cannot be bumped. It is reserved for the markers that
 /// fence the last producer of a producer id.
 #[must_use]
@@ -30,9 +33,11 @@ pub struct Producer {
     /// The time of its last activity: the later of the broker's clock and its batch's timestamp.
     /// Expiration counts from it.
     pub last_timestamp: i64,
-    /// The broker's time at its last write. Eviction goes by it, so that a client whose clock is
-    /// ahead does not displace active producers. It is not stored.
-    pub(in crate::log) written_ms: i64,
+    /// The second of its last write by the broker's monotonic clock, or [`NEVER_WRITTEN`]. Eviction goes by it, so that
+    /// neither a client's timestamps nor a jump of the wall clock change its age. It is not stored.
+    pub(in crate::log) written_second: i64,
+    /// This broker accepted its last batch as the leader, and did not copy or load it. It is not stored.
+    pub(in crate::log) is_admitted: bool,
     /// The coordinator epoch of its last marker, or [`NO_COORDINATOR_EPOCH`].
     pub coordinator_epoch: i32,
     /// The first offset of its open transaction in this partition.
@@ -50,7 +55,8 @@ impl Producer {
         Self {
             epoch,
             last_timestamp,
-            written_ms: last_timestamp,
+            written_second: 0,
+            is_admitted: false,
             coordinator_epoch: NO_COORDINATOR_EPOCH,
             txn_first_offset: None,
             last_marker_offset: None,
@@ -63,12 +69,6 @@ impl Producer {
     #[must_use]
     pub fn marks(&self) -> &[BatchMark] {
         &self.marks[..usize::from(self.marks_count)]
-    }
-
-    /// The offset of its last batch or marker, if that is known.
-    pub(in crate::log) fn last_offset(&self) -> Option<i64> {
-        let of_batch = self.marks().last().map(|mark| mark.last_offset);
-        of_batch.max(self.last_marker_offset)
     }
 
     /// Adds a batch and forgets the oldest when there are more than five.

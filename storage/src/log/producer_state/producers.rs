@@ -13,18 +13,29 @@ use protocol::records::{BatchHeader, NO_SEQUENCE};
 use runtime::prefetch::{LINE_BYTES, prefetch};
 use thiserror::Error;
 
-use crate::log::producer_state::producer::{BatchMark, Producer, is_reserved_epoch};
+use crate::log::producer_state::producer::{BatchMark, NEVER_WRITTEN, Producer, is_reserved_epoch};
 use crate::log::producer_state::transactions::{Marker, TransactionEnd};
 
 /// The memory of one producer in one partition, with its share of a table that is a quarter full.
 pub(crate) const PRODUCER_MEMORY_BYTES: usize =
     size_of::<Producer>() + 4 * size_of::<(i64, Box<Producer>)>();
 
-/// This part of a limit is evicted at once, so that a flood of new ids does not cause a scan for each.
-pub(crate) const EVICTED_ONE_IN: usize = 16;
+/// When and how a batch has entered the log.
+#[derive(Debug, Clone, Copy)]
+pub struct Arrival {
+    /// By the broker's monotonic clock.
+    pub(crate) second: i64,
+    /// This broker has accepted it as the leader.
+    pub(crate) is_admitted: bool,
+}
 
-/// The time of a producer's last write, and its id. The lowest is evicted first.
-pub(crate) type LastWrite = (i64, i64);
+impl Arrival {
+    /// Of a batch that is read from a segment.
+    pub const REPLAYED: Self = Self {
+        second: 0,
+        is_admitted: false,
+    };
+}
 
 /// Why a batch of an idempotent producer, or a marker, is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -54,6 +65,8 @@ pub enum SequenceError {
 /// What [`Producers::check`] found about an acceptable batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sequence {
+    /// The first that the log knows of its producer.
+    First,
     New,
     /// A duplicate of this batch in the log.
     Duplicate(BatchMark),
@@ -72,9 +85,13 @@ pub struct Ended {
 #[derive(Debug, Clone, Default)]
 pub struct Producers {
     /// Boxed, so that the free slots of the table take little memory.
-    by_id: HashMap<i64, Box<Producer>>,
+    pub(super) by_id: HashMap<i64, Box<Producer>>,
     /// The producers with an open transaction, by its first offset.
-    open: BTreeMap<i64, i64>,
+    pub(super) open: BTreeMap<i64, i64>,
+    /// A search has found no producer whose last write was before this second.
+    pub(super) searched_before: Option<i64>,
+    /// The second in which a new producer was last refused.
+    pub(super) refused_second: Option<i64>,
 }
 
 impl Producers {
@@ -88,12 +105,13 @@ impl Producers {
         }
         let producer_id = header.producer_id;
         let Some(producer) = self.by_id.get(&producer_id) else {
-            return Ok(Sequence::New);
+            return Ok(Sequence::First);
         };
         match Self::follows(producer, header) {
             // Check expiration only after an error, so that duplicates are still detected: the
             // producer may only appear idle because the clock jumped.
             Err(_) if expiry.expired(producer) => Ok(Sequence::New),
+            Ok(Sequence::New) if producer.written_second == NEVER_WRITTEN => Ok(Sequence::First),
             checked => checked,
         }
     }
@@ -192,14 +210,15 @@ impl Producers {
         Ok(())
     }
 
-    /// Records an appended batch, with its final offsets. Beyond `producers_max` producers, the
-    /// longest idle ones are evicted. Their age also depends on `now_ms`, because records may have
-    /// old timestamps.
-    pub fn record(&mut self, header: &BatchHeader, now_ms: i64, producers_max: usize) {
+    /// Records an appended batch, with its final offsets. Expiration also depends on `now_ms`, because records may have old
+    /// timestamps.
+    pub fn record(&mut self, header: &BatchHeader, now_ms: i64, arrival: Arrival) {
         if !header.has_producer_id() {
             return;
         }
-        let producer = self.touch(header, now_ms, producers_max);
+        let producer = self.touch(header, now_ms);
+        producer.written_second = arrival.second;
+        producer.is_admitted = arrival.is_admitted;
         if header.base_sequence != NO_SEQUENCE {
             producer.push(BatchMark {
                 first_sequence: header.base_sequence,
@@ -221,10 +240,14 @@ impl Producers {
         header: &BatchHeader,
         end: TransactionEnd,
         now_ms: i64,
-        producers_max: usize,
+        arrival: Arrival,
     ) -> Option<Ended> {
         let marker_offset = header.last_offset();
-        let producer = self.touch(header, now_ms, producers_max);
+        let producer = self.touch(header, now_ms);
+        // The markers of refused producers must not keep the state full.
+        if producer.written_second != NEVER_WRITTEN {
+            producer.written_second = arrival.second;
+        }
         producer.coordinator_epoch = end.coordinator_epoch;
         producer.last_marker_offset = Some(marker_offset);
         let first_offset = producer.txn_first_offset.take()?;
@@ -239,17 +262,14 @@ impl Producers {
 
     /// Returns the producer of a batch, after updating its epoch and last timestamp.
     #[inline(always)]
-    fn touch(&mut self, header: &BatchHeader, now_ms: i64, producers_max: usize) -> &mut Producer {
-        if self.by_id.len() >= producers_max && !self.by_id.contains_key(&header.producer_id) {
-            self.evict_longest_idle(producers_max);
-        }
-        let producer = self
-            .by_id
-            .entry(header.producer_id)
-            .or_insert_with(|| Box::new(Producer::new(header.producer_epoch, now_ms)));
+    fn touch(&mut self, header: &BatchHeader, now_ms: i64) -> &mut Producer {
+        let producer = self.by_id.entry(header.producer_id).or_insert_with(|| {
+            let mut producer = Box::new(Producer::new(header.producer_epoch, now_ms));
+            producer.written_second = NEVER_WRITTEN;
+            producer
+        });
         producer.set_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp.max(now_ms);
-        producer.written_ms = now_ms;
         producer
     }
 
@@ -258,36 +278,9 @@ impl Producers {
         self.remove_if(|_, producer| expiry.expired(producer));
     }
 
-    /// The last writes of the producers without an open transaction.
-    pub(crate) fn evictable(&self) -> impl Iterator<Item = LastWrite> {
-        self.iter()
-            .filter(|(_, producer)| producer.txn_first_offset.is_none())
-            .map(|(id, producer)| (producer.written_ms, id))
-    }
-
-    /// Removes the producers without an open transaction that have not written after `newest`.
-    pub(crate) fn evict_through(&mut self, newest: LastWrite) {
-        self.remove_if(|id, producer| {
-            producer.txn_first_offset.is_none() && (producer.written_ms, id) <= newest
-        });
-    }
-
-    fn remove_if(&mut self, is_removed: impl Fn(i64, &Producer) -> bool) {
+    pub(super) fn remove_if(&mut self, is_removed: impl Fn(i64, &Producer) -> bool) {
         self.by_id.retain(|id, producer| !is_removed(*id, producer));
         self.by_id.shrink_to(2 * self.by_id.len());
-    }
-
-    /// Estimates the times of the last writes after the log was loaded. A batch's own timestamp
-    /// would not do: an active producer may write old events. Replay gives all its producers the
-    /// same time, so those are ordered by their last offsets, a millisecond apart.
-    pub(crate) fn estimate_last_writes(&mut self, load_time_ms: i64) {
-        let mut replayed: Vec<_> = (self.by_id.values_mut())
-            .filter(|producer| producer.last_timestamp >= load_time_ms)
-            .collect();
-        replayed.sort_unstable_by_key(|producer| producer.last_offset());
-        for (age_ms, producer) in (0..).zip(replayed.into_iter().rev()) {
-            producer.written_ms = load_time_ms - age_ms;
-        }
     }
 
     /// Restores a producer from a snapshot.
@@ -322,22 +315,6 @@ impl Producers {
     pub fn iter(&self) -> impl Iterator<Item = (i64, &Producer)> {
         self.by_id.iter().map(|(id, producer)| (*id, &**producer))
     }
-
-    /// Producers with open transactions are kept; their coordinators bound their number.
-    #[cold]
-    fn evict_longest_idle(&mut self, producers_max: usize) {
-        let surplus = (self.by_id.len() + 1).saturating_sub(producers_max);
-        let count = surplus.max(producers_max / EVICTED_ONE_IN);
-        if let Some(newest) = newest_to_evict(self.evictable().collect(), count) {
-            self.evict_through(newest);
-        }
-    }
-}
-
-/// The newest of the `count` oldest writes.
-pub(crate) fn newest_to_evict(mut writes: Vec<LastWrite>, count: usize) -> Option<LastWrite> {
-    let last = count.min(writes.len()).checked_sub(1)?;
-    Some(*writes.select_nth_unstable(last).1)
 }
 
 /// `producer.id.expiration.ms`, and the time it is compared with.
@@ -368,7 +345,6 @@ mod tests {
         now_ms: 1_000,
         expiration_ms: 86_400_000,
     };
-    const MANY: usize = 1_000;
 
     fn batch(producer_epoch: i16, base_sequence: i32, count: i32, base_offset: i64) -> BatchHeader {
         BatchHeader {
@@ -391,7 +367,7 @@ mod tests {
     fn known(headers: &[BatchHeader]) -> Producers {
         let mut producers = Producers::default();
         for header in headers {
-            producers.record(header, 0, MANY);
+            producers.record(header, 0, Arrival::REPLAYED);
         }
         producers
     }
@@ -401,7 +377,7 @@ mod tests {
         let producers = Producers::default();
         assert_eq!(
             producers.check(&batch(3, 55, 2, -1), EXPIRY),
-            Ok(Sequence::New)
+            Ok(Sequence::First)
         );
     }
 
@@ -461,7 +437,7 @@ mod tests {
             producers.check(&batch(3, 0, 1, -1), EXPIRY),
             Ok(Sequence::New)
         );
-        producers.record(&batch(3, 0, 1, 3), 0, MANY);
+        producers.record(&batch(3, 0, 1, 3), 0, Arrival::REPLAYED);
         assert!(producers.check(&batch(2, 3, 1, -1), EXPIRY).is_err());
     }
 
@@ -500,37 +476,13 @@ mod tests {
     fn a_producer_of_old_records_is_as_young_as_its_last_batch() {
         let mut producers = Producers::default();
         let (old, now_ms) = (batch(0, 0, 1, 0), 1_800_000_000_000);
-        producers.record(&old, now_ms, MANY);
+        producers.record(&old, now_ms, Arrival::REPLAYED);
         let expiry = Expiry {
             now_ms: now_ms + 59_999,
             expiration_ms: 60_000,
         };
         let retried = producers.check(&old, expiry);
         assert!(matches!(retried, Ok(Sequence::Duplicate(_))), "{retried:?}");
-    }
-
-    #[test]
-    fn the_longest_idle_producers_are_evicted() {
-        let mut producers = Producers::default();
-        for id in 0..100 {
-            let mut header = batch(0, 0, 1, id);
-            header.producer_id = id;
-            header.max_timestamp = id;
-            producers.record(&header, 0, 32);
-        }
-        assert!(producers.len() <= 32);
-        assert!(producers.iter().all(|(id, _)| id >= 60));
-    }
-
-    #[test]
-    fn a_timestamp_in_the_future_does_not_protect_from_eviction() {
-        let mut producers = Producers::default();
-        for (id, timestamp, now_ms) in [(3, 9_000, 10), (2, 20, 20), (1, 30, 30)] {
-            let mut header = batch(0, 0, 1, now_ms);
-            (header.producer_id, header.max_timestamp) = (id, timestamp);
-            producers.record(&header, now_ms, 2);
-        }
-        assert!(producers.get(3).is_none() && producers.get(2).is_some());
     }
 
     #[test]
@@ -570,7 +522,7 @@ mod tests {
     fn end(producers: &mut Producers, marker: &Marker, offset: i64) -> Option<Ended> {
         let mut header = batch(marker.producer_epoch, NO_SEQUENCE, 1, offset);
         header.attributes = 0b11 << 4;
-        producers.record_marker(&header, marker.end, 0, MANY)
+        producers.record_marker(&header, marker.end, 0, Arrival::REPLAYED)
     }
 
     #[test]
@@ -607,8 +559,20 @@ mod tests {
         );
         // sent again, while nothing is open
         assert_eq!(producers.check_marker(&bumped), Ok(()));
-        producers.record(&transactional(1, 0, 12), 0, MANY);
+        producers.record(&transactional(1, 0, 12), 0, Arrival::REPLAYED);
         assert!(producers.check_marker(&bumped).is_err());
+    }
+
+    #[test]
+    fn a_producer_with_only_markers_is_idle_and_its_batch_is_the_first() {
+        let mut producers = Producers::default();
+        end(&mut producers, &marker(1, 3, true), 0);
+        end(&mut producers, &marker(2, 3, true), 1);
+        assert_eq!(producers.idle(0), [(NEVER_WRITTEN, 7)]);
+        assert_eq!(
+            producers.check(&transactional(2, 0, -1), EXPIRY),
+            Ok(Sequence::First)
+        );
     }
 
     #[test]
@@ -635,13 +599,9 @@ mod tests {
             expiration_ms: 1,
         };
         producers.expire(later);
-        for id in 100..200 {
-            let mut header = batch(0, 0, 1, id);
-            (header.producer_id, header.max_timestamp) = (id, 1_000 + id);
-            producers.record(&header, 0, 8);
-        }
+        producers.evict_through((i64::MAX, i64::MAX));
+        producers.keep_newest_copies(0);
         assert!(producers.get(7).is_some());
-        assert!(producers.len() <= 8);
     }
 
     proptest! {
@@ -654,8 +614,9 @@ mod tests {
             let (mut sequence, mut offset) = (start, 0);
             for count in sizes {
                 let header = batch(0, sequence, count, offset);
-                prop_assert_eq!(producers.check(&header, EXPIRY), Ok(Sequence::New));
-                producers.record(&header, 0, MANY);
+                let expected = if sent.is_empty() { Sequence::First } else { Sequence::New };
+                prop_assert_eq!(producers.check(&header, EXPIRY), Ok(expected));
+                producers.record(&header, 0, Arrival::REPLAYED);
                 sequence = next_sequence(header.last_sequence());
                 offset += i64::from(count);
                 sent.push(header);

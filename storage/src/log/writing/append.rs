@@ -3,10 +3,11 @@
 use std::cell::RefMut;
 use std::rc::Rc;
 
-use protocol::records::{BatchError, BatchHeader, ValidBatch, check_crc};
+use protocol::records::{BatchError, BatchHeader, NO_SEQUENCE, ValidBatch, check_crc};
 use thiserror::Error;
 
-use crate::log::producer_state::producers::{Expiry, Sequence, SequenceError};
+use crate::log::producer_state::idle_producers::current_second;
+use crate::log::producer_state::producers::{Arrival, Expiry, Sequence, SequenceError};
 use crate::log::producer_state::transactions::{Marker, TransactionEnd};
 use crate::log::state::State;
 use crate::log::writing::writer;
@@ -59,6 +60,9 @@ pub enum AppendError {
     Truncating,
     #[error("batch of {bytes} bytes, at most {bytes_max} are allowed")]
     BatchTooLarge { bytes: usize, bytes_max: usize },
+    /// Retriable. The producer is new to the log, and all others have written too recently to be evicted.
+    #[error("the producer state is full")]
+    TooManyProducers,
     /// Wait with [`Store::admit`] and append again.
     #[error("the journal is temporarily full")]
     JournalFull,
@@ -78,6 +82,7 @@ struct Entry<'a> {
     /// The transaction result, if the batch is a marker.
     end: Option<TransactionEnd>,
     now_ms: i64,
+    is_from_leader: bool,
 }
 
 impl Log {
@@ -143,9 +148,9 @@ impl Log {
         self.store.scheduler().note_producer(bytes as u64 * passes);
     }
 
-    fn append_from_client(
-        self: &Rc<Self>,
-        state: RefMut<'_, State>,
+    fn append_from_client<'a>(
+        self: &'a Rc<Self>,
+        mut state: RefMut<'a, State>,
         config: &LogConfig,
         (batch, valid, leader_epoch): (&[u8], &ValidBatch, i32),
         now_ms: i64,
@@ -154,7 +159,8 @@ impl Log {
             now_ms,
             expiration_ms: config.producer_expiration_ms,
         };
-        if let Sequence::Duplicate(mark) = state.producers.check(&valid.header, expiry)? {
+        let sequence = state.producers.check(&valid.header, expiry)?;
+        if let Sequence::Duplicate(mark) = sequence {
             return Ok(Appended {
                 base_offset: mark.base_offset,
                 last_offset: mark.last_offset,
@@ -168,6 +174,14 @@ impl Log {
         }
         check_size(batch.len(), config)?;
         self.check_room(batch.len())?;
+        // A coordinator's batches have no sequence, and are never refused.
+        if matches!(sequence, Sequence::First) && valid.header.base_sequence != NO_SEQUENCE {
+            drop(state);
+            if !self.admit_producer(&valid.header) {
+                return Err(AppendError::TooManyProducers);
+            }
+            state = self.state.borrow_mut();
+        }
         self.note_produced(batch.len());
         let rewrite = writer::rewrite_of(valid, config, now_ms);
         let entry = Entry {
@@ -181,6 +195,7 @@ impl Log {
             ),
             end: None,
             now_ms,
+            is_from_leader: false,
         };
         Ok(Appended {
             log_append_time_ms: writer::log_append_time_of(rewrite),
@@ -207,6 +222,7 @@ impl Log {
             stored_header,
             end: Some(marker.end),
             now_ms,
+            is_from_leader: false,
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -266,6 +282,7 @@ impl Log {
                 .then(|| TransactionEnd::of_batch(batch, &stored_header))
                 .flatten(),
             now_ms,
+            is_from_leader: true,
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -304,11 +321,12 @@ impl Log {
             config,
         );
         let producers_before = state.producers.len();
-        state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
+        let arrival = Arrival {
+            second: current_second(),
+            is_admitted: !entry.is_from_leader,
+        };
+        state.note_producer(stored_header, entry.end, entry.now_ms, arrival);
         let is_new_producer = state.producers.len() > producers_before;
-        if producers_before >= config.producers_max {
-            self.store.producer_limit.note_log_at_producers_max();
-        }
         let after = before + entry.batch.len() as u64;
         let blocks = (taken > 0).then(|| state.active().tail.blocks() - blocks_before);
         // A lost marker would leave its transaction open for ever, and a lost record would commit a part of one.
@@ -332,7 +350,7 @@ impl Log {
         }
         drop(state);
         if is_new_producer {
-            self.store.producers_added(1);
+            self.producer_added();
         }
         self.appended.advance(stored_header.next_offset());
         self.watchers.log_end_moved();
