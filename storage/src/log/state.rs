@@ -46,6 +46,8 @@ pub(crate) struct State {
     pub(crate) saved: RecoveryPoint,
     /// End offsets of the recovery points that have a file, the newest last.
     pub(crate) snapshots: Vec<i64>,
+    /// A write has bypassed the journal, and no confirmation has said that it is durable.
+    pub(crate) has_unconfirmed_write: bool,
     pub(crate) note: Note,
     /// How many times the note was repeated while the log did not grow.
     pub(crate) note_repeats: u8,

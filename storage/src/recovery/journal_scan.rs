@@ -109,8 +109,8 @@ impl JournalScan {
         Ok(None)
     }
 
-    /// Checks that no later commit confirms the first missing one. Commits that were in flight with it may be valid, and
-    /// were not acknowledged.
+    /// Checks that no later commit confirms the first missing one. Commits that were in flight with it may be valid. They
+    /// were not acknowledged if it is torn, but it may also have become corrupt after a crash that left it unconfirmed.
     pub(super) async fn check_end(&mut self) -> Result<(), RecoveryError> {
         if self.journal.superblock.relaxed {
             // Commits were not synced one by one: any of the last may be missing.
@@ -118,6 +118,7 @@ impl JournalScan {
         }
         let file_bytes = self.ring.file_len(&self.journal.file);
         let file_bytes = file_bytes.map_err(RecoveryError::io(&self.journal.path))?;
+        let mut discarded = 0;
         // The file may be shorter than its region.
         for page in 0..file_bytes.saturating_sub(SUPERBLOCKS_BYTES) / PAGE_BYTES {
             let region_offset = page * PAGE_BYTES;
@@ -136,8 +137,16 @@ impl JournalScan {
                     later: header.sequence,
                 });
             }
-            let path = self.journal.path.display();
-            tracing::info!(%path, header.sequence, "found a commit behind a torn one");
+            discarded += 1;
+        }
+        if discarded > 0 {
+            tracing::warn!(
+                path = %self.journal.path.display(),
+                sequence = self.journal.sequence,
+                discarded,
+                "discarded the journal's commits behind a torn one; a crash of the machine does that to \
+                 unacknowledged records, and after any other stop you should check the disk"
+            );
         }
         Ok(())
     }

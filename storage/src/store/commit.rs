@@ -29,7 +29,7 @@ use crate::journal::staging::Staging;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
 use crate::scheduler::{
-    COMMIT_WAIT_MAX, COMMITS_IN_FLIGHT_MAX, DirectWrites, DiskScheduler, Permit,
+    COMMIT_WAIT_MAX, COMMITS_IN_FLIGHT_MAX, DirectWrites, DiskScheduler, Permit, operations_of,
 };
 use runtime::{clock, tasks};
 
@@ -77,7 +77,8 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     let has_work = |store: &Store| !store.pending.is_empty();
     let mut next_begin = Duration::ZERO;
     while let Some(store) = wait_for_work(&store, &events.commit, has_work).await {
-        if store.journal.commits_in_flight() > 0 {
+        // A confirmation delays no commit.
+        if store.journal.commits_in_flight() > u32::from(store.confirmation.is_in_flight()) {
             Box::pin(store.wait_for_overlap(next_begin)).await;
         }
         store.wait_for_more_appends().await;
@@ -222,6 +223,18 @@ impl Store {
         self.dirty.add(log, listed);
     }
 
+    /// Writes a commit that acknowledges no appends, without waiting for the disk's scheduler.
+    pub(super) async fn commit_without_appends(&self, staging: Staging) {
+        let gathered = Gathered {
+            commit: self.journal.allocate(staging),
+            covered: Vec::new(),
+            notes_count: 0,
+            appends_count: 0,
+        };
+        self.writes.count(operations_of(gathered.commit.bytes));
+        self.commit(gathered, None).await;
+    }
+
     /// Writes a commit, and acknowledges it after the earlier ones: recovery ends at the first commit that is missing.
     async fn commit(&self, gathered: Gathered, permit: Option<Permit>) {
         let written = self.write_commit(&gathered.commit, permit).await;
@@ -233,11 +246,15 @@ impl Store {
             Ok(()) => {
                 self.journal.acknowledge_next();
                 self.dirty.notes_written(gathered.notes_count);
+                let has_appends = !gathered.covered.is_empty();
                 for (log, commits) in gathered.covered {
                     log.committed(commits);
                 }
-                let pace = &mut self.pending.pace.borrow_mut();
-                pace.committed(gathered.appends_count, clock::monotonic());
+                let (pace, now) = (&mut self.pending.pace.borrow_mut(), clock::monotonic());
+                pace.committed(gathered.appends_count, now);
+                if has_appends {
+                    self.schedule_confirmation(now);
+                }
             }
             Err(error) => self.fail(&format!("journal: {error}")),
         }
@@ -308,6 +325,7 @@ impl Store {
         self.check_invariants();
         let appends_count = self.pending.pace.borrow_mut().take();
         let mut staging = Staging::new(&self.pool, self.journal.space().commit_bytes_max());
+        self.add_due_confirmations(&mut staging);
         let mut covered = Vec::with_capacity(self.pending.logs.borrow().len());
         let mut notes_count = 0;
         let direct_writes = &mut *self.pending.direct_writes.borrow_mut();

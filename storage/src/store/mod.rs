@@ -6,6 +6,7 @@ mod backlog;
 mod backpressure;
 mod checkpoint;
 mod commit;
+mod confirmation;
 mod deferred;
 mod directory_locks;
 mod dirty;
@@ -53,6 +54,7 @@ use self::accounting::AccountShare;
 use self::backlog::Backlog;
 use self::checkpoint::Checkpoints;
 use self::commit::Pending;
+use self::confirmation::Confirmation;
 use self::deferred::Deferred;
 use self::dirty::DirtyLogs;
 use self::file_work::FileWork;
@@ -119,6 +121,7 @@ pub struct Store {
     journal: Journal,
     logs: Logs,
     pending: Pending,
+    confirmation: Confirmation,
     deferred: Deferred,
     backlog: Backlog,
     pub(crate) writes: Rc<Writes>,
@@ -146,6 +149,7 @@ pub struct Store {
 #[derive(Debug, Default)]
 struct Events {
     commit: Event,
+    confirmation: Event,
     deferred: Event,
     flush: Event,
     checkpoint: Event,
@@ -158,6 +162,7 @@ struct Events {
 impl Events {
     fn notify_all(&self) {
         self.commit.notify();
+        self.confirmation.notify();
         self.deferred.notify();
         self.flush.notify();
         self.checkpoint.notify();
@@ -226,6 +231,7 @@ impl Store {
             options,
             journal,
             logs: Logs::default(),
+            confirmation: Confirmation::default(),
             deferred: Deferred::default(),
             dirty: DirtyLogs::default(),
             checkpoints: Checkpoints::new(next_salvage),
@@ -247,6 +253,7 @@ impl Store {
         let events = &store.events;
         tasks::spawn(commit::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(commit::run_prewrite(Weak::clone(&weak), Rc::clone(events))).detach();
+        tasks::spawn(confirmation::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(deferred::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(flush::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(space::run(Weak::clone(&weak), Rc::clone(events))).detach();

@@ -64,7 +64,7 @@ pub(crate) fn corrupt_byte(path: &Path, at: u64) {
     file.sync_all().unwrap();
 }
 
-fn recover_only(dir: &Path) -> Result<(), RecoveryError> {
+pub(crate) fn recover_only(dir: &Path) -> Result<(), RecoveryError> {
     let ring = Ring::new(&RingOptions {
         entries: 32,
         small_buffers: 1,
@@ -84,7 +84,7 @@ fn recover_only(dir: &Path) -> Result<(), RecoveryError> {
     })
 }
 
-fn records(dir: &Path) -> Vec<u64> {
+pub(crate) fn records(dir: &Path) -> Vec<u64> {
     run(dir, Setup::default(), async |broker| {
         let log = Log::open(&broker.store, id(0), LogConfig::default())
             .await

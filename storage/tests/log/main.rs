@@ -5,6 +5,7 @@
 mod basics;
 mod child;
 mod compaction;
+mod confirmation;
 mod crash;
 mod failing;
 mod faults;

@@ -104,6 +104,7 @@ impl Log {
             let segment_base = segment.base_offset;
             let flush = page_floor(segment.gathered) - segment.issued >= FLUSH_BYTES_MIN;
             state.gathered_offset = end_offset;
+            state.has_unconfirmed_write |= is_direct;
             let id = state
                 .commits
                 .begin(end_offset, if direct.is_some() { 2 } else { 1 });
@@ -145,6 +146,22 @@ impl Log {
         gathered.noted = true;
         gathered.released += NOTE_BYTES;
         true
+    }
+
+    /// Takes the note which says that the log's direct writes are durable, unless a later entry will say so.
+    pub(crate) fn take_confirmation(&self) -> Option<EntryHeader> {
+        let mut state = self.state.borrow_mut();
+        // A log that is being truncated or moved must get no further entry in this journal.
+        let is_due = state.has_unconfirmed_write
+            && state.committed_offset == state.end_offset
+            && !state.failed
+            && !self.is_truncating();
+        state.has_unconfirmed_write &= !is_due;
+        is_due.then(|| {
+            state
+                .end_point()
+                .to_note(self.id.topic_id, self.id.partition)
+        })
     }
 
     /// Called when the journal write of these commits is durable.
