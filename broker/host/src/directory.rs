@@ -1,8 +1,9 @@
-//! The lock that gives one process a data directory: a locked file that contains the process id. Shell.
+//! The lock that gives one process a data directory: a locked file that contains the process id. Taking it also
+//! makes the directory private. Shell.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use runtime::clock;
 use thiserror::Error;
 
 use super::ports;
+use super::system::add_to_umask;
 pub use super::system::{Volume, volume};
 
 /// A killed broker's rings keep the lock until its last in-flight write completes, because a new broker must not
@@ -18,6 +20,10 @@ pub use super::system::{Volume, volume};
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(60);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(2);
 const LOG_WAIT_AFTER: Duration = Duration::from_secs(1);
+/// The permissions of users other than the owner and the group.
+const OTHERS: u32 = 0o007;
+/// Marks a directory that all users share, such as `/tmp`.
+const STICKY: u32 = 0o1000;
 /// The same name as in Kafka.
 pub const LOCK_FILE: &str = ".lock";
 
@@ -36,7 +42,8 @@ pub struct DirectoryLock {
 }
 
 impl DirectoryLock {
-    /// Creates the directory if necessary, and locks it.
+    /// Creates the directory if necessary, and locks it. Other users of the machine lose access to it, and get none to
+    /// what this process creates from now on.
     ///
     /// # Errors
     /// It cannot be created or written, or another process holds it.
@@ -46,6 +53,7 @@ impl DirectoryLock {
             source,
         };
         fs::create_dir_all(directory).map_err(unusable)?;
+        add_to_umask(OTHERS);
         let mut file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -60,6 +68,13 @@ impl DirectoryLock {
             },
             LockError::Io(source) => unusable(source),
         })?;
+        if let Err(error) = make_private(directory) {
+            tracing::warn!(
+                path = %directory.display(),
+                %error,
+                "other users of this machine can list the data directory; run chmod o-rwx on it as its owner"
+            );
+        }
         file.set_len(0).map_err(unusable)?;
         file.rewind().map_err(unusable)?;
         match writeln!(file, "{}", std::process::id()) {
@@ -73,6 +88,15 @@ impl DirectoryLock {
     pub fn file(&self) -> &File {
         &self.file
     }
+}
+
+/// This also protects the files that have other modes, as after a restore.
+fn make_private(directory: &Path) -> io::Result<()> {
+    let mode = fs::metadata(directory)?.mode();
+    if mode & OTHERS == 0 || mode & STICKY != 0 {
+        return Ok(());
+    }
+    fs::set_permissions(directory, fs::Permissions::from_mode(mode & !OTHERS))
 }
 
 /// Why a lock file cannot be locked.

@@ -193,6 +193,14 @@ pub fn is_ignored(signal: libc::c_int) -> bool {
     read.is_ok() && action.sa_sigaction == libc::SIG_IGN
 }
 
+/// Adds permissions to the umask, so that this process creates no file or directory with them.
+pub(crate) fn add_to_umask(permissions: libc::mode_t) {
+    // SAFETY: the call cannot fail. The mask is read by replacing it, here with one that withholds more.
+    let before = unsafe { libc::umask(0o077) };
+    // SAFETY: the call cannot fail.
+    unsafe { libc::umask(before | permissions) };
+}
+
 /// Converts the return code of a system call that only succeeds or fails.
 fn checked(code: libc::c_int) -> io::Result<()> {
     if code == 0 {
