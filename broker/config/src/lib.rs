@@ -31,6 +31,7 @@ pub mod listeners;
 pub mod load;
 pub mod maintenance;
 mod memory;
+mod misspellings;
 pub mod monitoring;
 mod notices;
 pub mod older_releases;

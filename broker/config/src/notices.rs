@@ -7,6 +7,7 @@ use super::effective::Listener;
 use super::layers::{Given, Layer, Layers};
 use super::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use super::listeners::SecurityProtocol;
+use super::misspellings;
 use super::problem::{Notice, Origin, Problem, Severity};
 use super::replication::{self, SELECTORS};
 use super::setting::{Kind, Setting, Treatment, parse_integer};
@@ -16,18 +17,36 @@ use super::table;
 pub(crate) fn problems(layers: &Layers) -> Vec<Problem> {
     problems_of(layers, |name, given| match table::find_broker(name) {
         Some(setting) => invalid_value(name, setting, given),
-        None => name
-            .starts_with(OWN_PREFIX)
-            .then(|| unknown_name(name, given)),
+        None => fatal_name(layers, name, given),
     })
 }
 
-/// Returns the unknown names. As in Kafka, they do not fail the startup, unless they start with
-/// [`OWN_PREFIX`], which no file written for Kafka contains.
+/// Returns the unknown names that, as in Kafka, do not fail the startup.
 pub(crate) fn unknown_names(layers: &Layers) -> Vec<Problem> {
     problems_of(layers, |name, given| {
-        let is_unknown = table::find_broker(name).is_none() && !name.starts_with(OWN_PREFIX);
+        let is_unknown =
+            table::find_broker(name).is_none() && fatal_name(layers, name, given).is_none();
         is_unknown.then(|| unknown_name(name, given))
+    })
+}
+
+/// An unknown name fails the startup if it starts with [`OWN_PREFIX`], which no file written for Kafka contains, or if
+/// it is a misspelt security setting whose correct name is not set too.
+fn fatal_name(layers: &Layers, name: &str, given: &Given) -> Option<Problem> {
+    if name.starts_with(OWN_PREFIX) {
+        return Some(unknown_name(name, given));
+    }
+    let is_set = |meant: &str| {
+        let highest = layers.given(meant).first();
+        highest.is_some_and(|given| given.layer > Layer::Fallback)
+    };
+    let meant = misspellings::security_setting(name)
+        .filter(|meant| given.layer < Layer::DynamicCluster && !is_set(meant))?;
+    Some(Problem {
+        reason: format!(
+            "unknown name; did you mean {meant}? A misspelt security setting could leave the node open"
+        ),
+        ..unknown_name(name, given)
     })
 }
 
