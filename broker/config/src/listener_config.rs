@@ -12,6 +12,10 @@ use super::setting::list_elements;
 
 /// The prefix that precedes a listener's name.
 pub const LISTENER_PREFIX: &str = "listener.name.";
+pub const EXPECTED_ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+/// For a listener that [`lacks_issuer`].
+pub const ISSUER_REMEDY: &str = "sasl.oauthbearer.expected.issuer is not set, so tokens of every issuer that shares the \
+                                 provider's keys would be accepted: set it to the iss of your tokens";
 
 /// Reads validated values for one listener.
 #[derive(Clone, Debug)]
@@ -118,6 +122,12 @@ impl<'a> ListenerConfig<'a> {
             .find(|own| self.layers.is_given(own))
             .unwrap_or_else(|| name.to_owned())
     }
+}
+
+/// Whether the settings of OAUTHBEARER neither name the issuer of signed tokens nor confirm that any is accepted.
+pub fn lacks_issuer(settings: &ListenerConfig<'_>) -> bool {
+    let allows_any = settings.text("sasl.oauthbearer.allow.unverified.issuer");
+    settings.get(EXPECTED_ISSUER).is_none() && !allows_any.eq_ignore_ascii_case("true")
 }
 
 /// Whether certificates of clients are required; `None` when none is asked for.

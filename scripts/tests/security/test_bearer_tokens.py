@@ -138,6 +138,14 @@ def test_keys_come_only_from_a_trusted_https_server(secured_cluster, directory):
         assert not requests
 
 
+def test_a_node_does_not_start_without_an_expected_issuer(secured_cluster):
+    [node] = secured_cluster.start()
+    node.stop()
+    node.settings["sasl.oauthbearer.expected.issuer"] = None
+    assert not starts(node)
+    assert node.log_lines("sasl.oauthbearer.expected.issuer")
+
+
 def test_audience_and_issuer_may_stay_unverified(secured_cluster):
     settings = {
         "sasl.oauthbearer.expected.audience": None,

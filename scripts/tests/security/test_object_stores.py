@@ -15,7 +15,7 @@ from harness.connection import HOST
 from harness.mock_bucket import Bucket
 from harness.startup import add_standalone, starts
 from logins import OAUTHBEARER, Login
-from web_tokens import VALIDATOR
+from web_tokens import ISSUER, VALIDATOR
 
 pytestmark = pytest.mark.usefixtures("millrace_only")
 
@@ -218,6 +218,7 @@ def test_a_failed_request_for_the_jwks_names_the_proxy_of_the_environment(cluste
         "listener.name.sasl_plaintext.oauthbearer.sasl.server.callback.handler.class": VALIDATOR,
         "sasl.oauthbearer.jwks.endpoint.url": f"https://{key_server}/keys",
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": 100,
+        "sasl.oauthbearer.expected.issuer": ISSUER,
     }
     assert not starts(node)
     assert f"proxy {proxy}" in node.log.read_text()

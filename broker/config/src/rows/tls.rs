@@ -158,11 +158,11 @@ Int "sasl.oauthbearer.clock.skew.seconds" = "30", ZERO, ReadOnly, HONOURED,
 List "sasl.oauthbearer.expected.audience" = "", ANY, ReadOnly, HONOURED,
     "Accepted audiences; a token must name at least one.";
 String "sasl.oauthbearer.expected.issuer" = null, ANY, ReadOnly, HONOURED,
-    "Issuer that a token must name.";
+    "Issuer that a token must name. A listener for signed tokens requires it.";
 Bool "sasl.oauthbearer.allow.unverified.audience" = "false", ANY, ReadOnly, HONOURED,
     "Without an expected audience, accept tokens for any audience. If false, such a listener starts with a warning and accepts only tokens without an audience.";
 Bool "sasl.oauthbearer.allow.unverified.issuer" = "false", ANY, ReadOnly, HONOURED,
-    "Confirms that tokens of any issuer are accepted when no issuer is expected. If false, such a listener starts with a warning.";
+    "Confirms that tokens of any issuer are accepted when no issuer is expected. If false, such a node does not start.";
 Bool "sasl.oauthbearer.header.urlencode" = "false", ANY, ReadOnly, LOGIN,
     "URL-encode the client id and secret in the Authorization header.";
 }

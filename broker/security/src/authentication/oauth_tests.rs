@@ -73,6 +73,7 @@ impl Provider {
             ("sasl.server.callback.handler.class", &validator),
             ("sasl.oauthbearer.token.endpoint.url", &self.url),
             ("sasl.oauthbearer.jwks.endpoint.url", &self.url),
+            ("sasl.oauthbearer.allow.unverified.issuer", "true"),
         ];
         Layers::of(base.into_iter().chain(values.iter().copied()))
     }

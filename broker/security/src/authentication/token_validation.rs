@@ -1,7 +1,7 @@
 //! How a listener validates OAUTHBEARER tokens, from its settings. Shell: it fetches the provider's keys.
 
 use anyhow::ensure;
-use config::listener_config::ListenerConfig;
+use config::listener_config::{EXPECTED_ISSUER, ISSUER_REMEDY, ListenerConfig, lacks_issuer};
 use sasl::jaas::Module;
 
 use super::jwt::ClaimRules;
@@ -11,9 +11,7 @@ use super::server_config::{HANDLER, Verifier};
 
 const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
-const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
-const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
 
 pub(super) fn load(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Verifier> {
     let handlers = [
@@ -32,7 +30,7 @@ fn signed_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Resu
         "sasl.oauthbearer.jwt.validator.class",
         &["DefaultJwtValidator", "BrokerJwtValidator"],
     )?;
-    let is_true = |name| settings.text(name).eq_ignore_ascii_case("true");
+    ensure!(!lacks_issuer(settings), ISSUER_REMEDY);
     let expected = ClaimRules {
         subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").to_owned(),
         scope_claim: settings
@@ -40,21 +38,15 @@ fn signed_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Resu
             .to_owned(),
         scopes: Vec::new(),
         audiences: settings.list(AUDIENCE).map(str::to_owned).collect(),
-        allows_any_audience: is_true(ANY_AUDIENCE),
-        issuer: settings.get(ISSUER).map(str::to_owned),
+        allows_any_audience: settings.text(ANY_AUDIENCE).eq_ignore_ascii_case("true"),
+        issuer: settings.get(EXPECTED_ISSUER).map(str::to_owned),
         skew_ms: settings.number::<i64>("sasl.oauthbearer.clock.skew.seconds") * 1000,
     };
-    // Kafka refuses to start in these two cases from 4.4 on. Configurations of its earlier releases must still start.
+    // Kafka refuses to start in this case from 4.4 on. Configurations of its earlier releases must still start.
     if expected.audiences.is_empty() && !expected.allows_any_audience {
         tracing::warn!(
             listener = settings.listener(),
             "{AUDIENCE} is not set: tokens without aud are accepted whichever service they are for, and tokens with aud are rejected"
-        );
-    }
-    if expected.issuer.is_none() && !is_true(ANY_ISSUER) {
-        tracing::warn!(
-            listener = settings.listener(),
-            "{ISSUER} is not set: tokens of every issuer that uses the provider's keys are accepted"
         );
     }
     Ok(Verifier::Bearer(

@@ -6,7 +6,9 @@ use admin::text::{join, some_of};
 use config::Settings;
 use config::effective::Machine;
 use config::layers::Layers;
-use config::listener_config::{ListenerConfig, client_auth};
+use config::listener_config::{
+    EXPECTED_ISSUER, ISSUER_REMEDY, ListenerConfig, client_auth, lacks_issuer,
+};
 use config::older_releases::{self, CHANGED, Change, ChangedSetting};
 use config::setting::{Kind, Treatment};
 use config::table;
@@ -300,9 +302,9 @@ fn authentication(settings: &Settings, file: &Values) -> Vec<Finding> {
         findings
             .push(Level::Ok.finding(subject, format!("listener {name}: {}", join(methods, ", "))));
         for mechanism in mechanisms {
-            if let Some((level, text)) =
-                mechanism_problem(&config.for_mechanism(mechanism), mechanism, file)
-            {
+            let config = config.for_mechanism(mechanism);
+            let problems = mechanism_problem(&config, mechanism, file).into_iter();
+            for (level, text) in problems.chain(missing_issuer(&config, mechanism, file)) {
                 findings
                     .push(level.finding(subject, format!("listener {name}, {mechanism}: {text}")));
             }
@@ -319,9 +321,7 @@ fn mechanism_problem(
     let Some(mechanism) = Mechanism::named(name) else {
         return Some((Level::Blocker, "Millrace has no such SASL mechanism"));
     };
-    let handler = config.text("sasl.server.callback.handler.class");
-    if mechanism == Mechanism::OAuthBearer && (handler.is_empty() || handler.contains("Unsecured"))
-    {
+    if mechanism == Mechanism::OAuthBearer && accepts_unsigned_tokens(config) {
         return Some((
             Level::Action,
             "it accepts unsigned tokens, which Millrace does only if the JAAS entry has an unsecured... option",
@@ -332,6 +332,27 @@ fn mechanism_problem(
         Level::Action,
         "its login module is in a JAAS file: name that file in millrace.jaas.file",
     ))
+}
+
+fn accepts_unsigned_tokens(config: &ListenerConfig<'_>) -> bool {
+    let handler = config.text("sasl.server.callback.handler.class");
+    handler.is_empty() || handler.contains("Unsecured")
+}
+
+/// Kafka starts without an expected issuer before 4.4.
+fn missing_issuer(
+    config: &ListenerConfig<'_>,
+    mechanism: &str,
+    file: &Values,
+) -> Option<(Level, &'static str)> {
+    let is_hidden = file
+        .iter()
+        .any(|(name, value)| name.ends_with(EXPECTED_ISSUER) && value.is_none());
+    let is_missing = mechanism == Mechanism::OAuthBearer.name()
+        && !accepts_unsigned_tokens(config)
+        && lacks_issuer(config)
+        && !is_hidden;
+    is_missing.then_some((Level::Action, ISSUER_REMEDY))
 }
 
 /// Reports the topic configs that have no effect or another one, with the topics that set them.
@@ -447,6 +468,34 @@ mod tests {
         assert!(
             actions[0].ends_with("plain.sasl.jaas.config")
                 && actions[1].contains("SCRAM-SHA-256: its login")
+        );
+    }
+
+    #[test]
+    fn oauth_without_an_expected_issuer_is_reported() {
+        let mut configs = vec![
+            (
+                "listener.security.protocol.map",
+                "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            ),
+            ("inter.broker.listener.name", "PLAINTEXT"),
+            ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER"),
+            ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+            (
+                "listener.name.plaintext.oauthbearer.sasl.server.callback.handler.class",
+                "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+            ),
+        ];
+        assert!(
+            details(&configs, Level::Action)
+                .concat()
+                .contains(EXPECTED_ISSUER)
+        );
+        configs.push((EXPECTED_ISSUER, "https://login.example.com"));
+        assert!(
+            !details(&configs, Level::Action)
+                .concat()
+                .contains(EXPECTED_ISSUER)
         );
     }
 
