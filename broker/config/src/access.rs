@@ -14,8 +14,10 @@ const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Standard
 
 #[derive(Clone, Debug)]
 pub struct AccessSettings {
-    /// If `None`, every operation is allowed.
+    /// `None` if none is configured; see [`Self::enforced`].
     pub authorizer: Option<AuthorizerSettings>,
+    /// Applies if the cluster gets ACLs while this node runs without an authorizer.
+    fallback_authorizer: AuthorizerSettings,
     /// `None` if no secret key is configured.
     pub tokens: Option<TokenSettings>,
     pub client_quotas: QuotaWindows,
@@ -62,11 +64,13 @@ impl AccessSettings {
                 .i32(&format!("{prefix}quota.window.num"))
                 .unsigned_abs(),
         };
+        let authorizer = AuthorizerSettings {
+            super_users: super_users(layers).map(str::to_owned).collect(),
+            allows_by_default: read.bool("allow.everyone.if.no.acl.found"),
+        };
         Self {
-            authorizer: has_authorizer(layers).then(|| AuthorizerSettings {
-                super_users: super_users(layers).map(str::to_owned).collect(),
-                allows_by_default: read.bool("allow.everyone.if.no.acl.found"),
-            }),
+            authorizer: has_authorizer(layers).then(|| authorizer.clone()),
+            fallback_authorizer: authorizer,
             tokens: read
                 .optional("delegation.token.secret.key")
                 .or_else(|| read.optional("delegation.token.master.key"))
@@ -79,6 +83,14 @@ impl AccessSettings {
             client_quotas: windows(""),
             mutation_quotas: windows("controller."),
         }
+    }
+
+    /// The authorizer that decides on requests, or `None` if every operation is allowed. A cluster's ACLs are enforced
+    /// also by a node that has none configured.
+    #[inline]
+    pub fn enforced(&self, has_acls: bool) -> Option<&AuthorizerSettings> {
+        let fallback = has_acls.then_some(&self.fallback_authorizer);
+        self.authorizer.as_ref().or(fallback)
     }
 }
 

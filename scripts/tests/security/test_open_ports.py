@@ -31,7 +31,7 @@ AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.Sta
 ANONYMOUS_SUPER_USER = AUTHORIZER | {"super.users": "User:ANONYMOUS"}
 AUTHORIZATIONS = [{}, AUTHORIZER, ANONYMOUS_SUPER_USER, AUTHORIZER | {"allow.everyone.if.no.acl.found": True}]
 END_OF_BANNER = "  try  "
-NOT_ENFORCED, NO_AUTHORIZER = "ACLs are not enforced", "this broker has none"
+ENFORCING, NO_AUTHORIZER = "enforcing ACLs without an authorizer", "this broker has none"
 # What the random configurations must cover, beside each kind of anonymous read.
 REFUSAL, OPEN_LISTENER, CLOSED_LISTENER = "a refused startup", "an open listener", "a closed listener"
 CONSOLE_READS, CONSOLE_WRITES = "console reads", "console writes"
@@ -262,14 +262,14 @@ def test_a_node_starts_without_the_authorizer_only_while_there_is_no_acl(cluster
     assert restarts_with(broker, ANONYMOUS_SUPER_USER)
     assert not broker.log_lines(NO_AUTHORIZER)
     assert restarts_with(broker, {})
-    assert not broker.log_lines(NOT_ENFORCED)
+    assert not broker.log_lines(ENFORCING)
 
-    broker.expect_errors(NOT_ENFORCED)
+    broker.expect_errors(ENFORCING)
     acl = Acl("User:alice", Operation.READ, ResourceType.TOPIC, "salaries")
     with Connection(controller.controller_port) as connection:
         connection.checked_call("CreateAcls", 3, acls.creation(acl))
-    wait_for_log(broker, NOT_ENFORCED)
-    assert not controller.log_lines(NOT_ENFORCED)
+    wait_for_log(broker, ENFORCING)
+    assert not controller.log_lines(ENFORCING)
     for node in (broker, controller):
         assert not restarts_with(node, {}), f"{node.name} starts without the authorizer although there are ACLs"
         assert node.log_lines("it has ACLs")

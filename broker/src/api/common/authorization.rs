@@ -3,6 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use config::access::AuthorizerSettings;
 use foldhash::HashSet;
 use metadata::acls::Operation::{
     self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs,
@@ -38,16 +39,21 @@ pub(crate) struct RequestAuthorizer<'a> {
     pub(crate) key: ApiKey,
 }
 
-impl RequestAuthorizer<'_> {
-    /// Whether an authorizer is configured. Without one, every operation is allowed.
+impl<'a> RequestAuthorizer<'a> {
+    fn settings(self) -> Option<&'a AuthorizerSettings> {
+        let has_acls = !self.shard.image.borrow().acls.is_empty();
+        self.shard.settings.access.enforced(has_acls)
+    }
+
+    /// Whether an authorizer is configured or the cluster has ACLs. Otherwise every operation is allowed.
     pub(crate) fn is_enforced(self) -> bool {
-        self.shard.settings.access.authorizer.is_some()
+        self.settings().is_some()
     }
 
     /// Checks a permission without an audit log entry. Use it to filter a response, or when another permission is
     /// an alternative.
     pub(crate) fn is_allowed(self, operation: Operation, resource: Resource, name: &str) -> bool {
-        let Some(settings) = &self.shard.settings.access.authorizer else {
+        let Some(settings) = self.settings() else {
             return true;
         };
         let image = self.shard.image.borrow();
@@ -75,7 +81,7 @@ impl RequestAuthorizer<'_> {
         resource: Resource,
         name: &str,
     ) -> Result<(), ErrorCode> {
-        let Some(authorizer) = &self.shard.settings.access.authorizer else {
+        let Some(authorizer) = self.settings() else {
             return Ok(());
         };
         let image = self.shard.image.borrow();
@@ -136,7 +142,7 @@ impl RequestAuthorizer<'_> {
 
     /// Authorizes `InitProducerId` for a producer without a transactional id.
     pub(crate) fn authorize_idempotent_write(self) -> Result<(), ErrorCode> {
-        match &self.shard.settings.access.authorizer {
+        match self.settings() {
             Some(authorizer)
                 if authorizer::may_write_any_topic(
                     authorizer,
