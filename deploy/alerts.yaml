@@ -12,6 +12,11 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "No broker of job {{ $labels.job }} reports metrics, so the alerts of brokers cannot fire"}
+      - alert: ScrapeWithoutCredentials
+        expr: millrace_metrics_names_hidden{job="millrace"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} hides the metrics of topics and groups, so the alerts of consumers cannot fire"}
       - alert: NoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job="millrace"}) != 1 or absent(kafka_controller_kafkacontroller_activecontrollercount{job="millrace"})
         for: 1m

@@ -1,5 +1,6 @@
 """Requests to a node's HTTP port, from any source address and optionally over TLS. An address is HOST:PORT."""
 
+import base64
 import contextlib
 import http.client
 import json
@@ -38,6 +39,11 @@ def request(
         connection.request(method, path, data, {"Content-Type": "application/json", **(headers or {})})
         response = connection.getresponse()
         return Response(response.status, response.read().decode())
+
+
+def basic(user: str, password: str) -> dict[str, str]:
+    """The header with a password."""
+    return {"Authorization": f"Basic {base64.b64encode(f'{user}:{password}'.encode()).decode()}"}
 
 
 def topics(

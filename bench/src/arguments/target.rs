@@ -131,6 +131,7 @@ impl TargetArguments {
             until_steady: self.until_steady,
             broker_pids: distinct(&self.broker_pid),
             broker_metrics: distinct(&self.broker_metrics),
+            client_properties: config.properties.clone(),
             report: self.report.clone(),
             keep_topics: self.keep_topics,
             give_up: self.give_up,

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
+use config::client_properties::Properties;
 
 use super::machine::{CompilerTime, MachineSample, Utilization, threads_of};
 use super::now;
@@ -23,6 +24,7 @@ const SHARD_THREAD: &str = "shard-";
 pub(crate) struct Sources<'a> {
     pub(crate) pids: &'a [u32],
     pub(crate) metrics: &'a [String],
+    pub(crate) properties: &'a Properties,
 }
 
 impl Sources<'_> {
@@ -33,7 +35,7 @@ impl Sources<'_> {
             Cost::of(*pid).map_err(|error| anyhow!("--broker-pid {pid}: {error}"))?;
             shards.push(shard_threads(*pid));
         }
-        shards.extend(scrape_all(self.metrics)?.iter().map(|scrape| scrape.shards));
+        shards.extend(scrape_all(self)?.iter().map(|scrape| scrape.shards));
         shards.retain(|count| *count > 0);
         Ok(shards)
     }
@@ -142,7 +144,7 @@ impl<'a> BrokerMeter<'a> {
         let at = now();
         let of_processes = self.read_processes();
         let machine = MachineSample::take(self.sources.pids);
-        let scrapes = scrape_all(self.sources.metrics);
+        let scrapes = scrape_all(self.sources);
         Sample {
             during: at..now(),
             of_processes,
@@ -183,11 +185,14 @@ fn usage_between(from: Sample, until: Sample, targets: &[String]) -> Result<Cost
 }
 
 /// Scrapes all targets at the same time.
-fn scrape_all(targets: &[String]) -> Result<Vec<Scrape>> {
+fn scrape_all(sources: Sources<'_>) -> Result<Vec<Scrape>> {
     thread::scope(|scope| {
         let mut running = Vec::new();
-        for target in targets {
-            running.push((target, scope.spawn(|| Scrape::of(target))));
+        for target in sources.metrics {
+            running.push((
+                target,
+                scope.spawn(move || Scrape::of(target, sources.properties)),
+            ));
         }
         let finished = running.into_iter().map(|(target, thread)| {
             let scraped = thread.join().unwrap_or_else(|_| Err(anyhow!("panicked")));
@@ -222,6 +227,7 @@ mod tests {
         let mut meter = BrokerMeter::new(Sources {
             pids: &pids,
             metrics: &[],
+            properties: &const { Properties::new() },
         });
         meter.start();
         child.wait().unwrap();
@@ -237,6 +243,7 @@ mod tests {
         let mut meter = BrokerMeter::new(Sources {
             pids: &pids,
             metrics: &[],
+            properties: &const { Properties::new() },
         });
         meter.start();
         meter.stop();

@@ -4,8 +4,9 @@
 use std::io::{BufRead, BufReader, Read};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
-use ureq::Agent;
+use anyhow::{Context as _, Result};
+use config::client_properties::{Properties, to_layers};
+use security::http_client;
 
 use super::process::Cost;
 
@@ -31,27 +32,18 @@ pub(crate) struct Scrape {
 }
 
 impl Scrape {
-    /// Scrapes a URL, or `/metrics` at `host:port`.
-    pub(crate) fn of(target: &str) -> Result<Self> {
-        if target.starts_with("https://") {
-            bail!("only http is supported");
-        }
-        let address = target.strip_prefix("http://").unwrap_or(target);
+    /// Scrapes a URL, or `/metrics` at `host:port`. HTTPS uses the stores of the client's `properties`.
+    pub(crate) fn of(target: &str, properties: &Properties) -> Result<Self> {
+        let (scheme, address) = target.split_once("://").unwrap_or(("http", target));
         let address = address.trim_end_matches('/');
         let path = if address.contains('/') {
             ""
         } else {
             "/metrics"
         };
-        let config = Agent::config_builder()
-            .proxy(None)
-            .max_redirects(0)
-            .timeout_global(Some(TIMEOUT));
-        let request = config
-            .build()
-            .new_agent()
-            .get(format!("http://{address}{path}"));
-        let response = request.call()?;
+        let url = format!("{scheme}://{address}{path}");
+        let agent = http_client::for_node(&to_layers(properties), &url, TIMEOUT)?;
+        let response = agent.get(&url).call()?;
         let body = response.into_body().into_reader().take(RESPONSE_BYTES_MAX);
         Self::parse(BufReader::new(body))
     }

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use config::client_properties::Properties;
+
 use anyhow::{Context as _, Result};
 
 use crate::client::connector::Connector;
@@ -22,6 +24,8 @@ pub(crate) struct RunOptions {
     pub(crate) broker_pids: Vec<u32>,
     /// The metrics endpoints of brokers on other machines, for the same purpose.
     pub(crate) broker_metrics: Vec<String>,
+    /// Those of `--command-config`, whose stores are used to scrape over HTTPS.
+    pub(crate) client_properties: Properties,
     pub(crate) report: Option<PathBuf>,
     pub(crate) keep_topics: bool,
     /// How long to retry an unavailable broker before giving up on it.
@@ -42,6 +46,7 @@ impl RunOptions {
             workers: None,
             broker_pids: Vec::new(),
             broker_metrics: Vec::new(),
+            client_properties: Properties::new(),
             report: None,
             keep_topics: false,
             give_up: Duration::from_secs(10),
@@ -55,6 +60,7 @@ impl RunOptions {
         Sources {
             pids: &self.broker_pids,
             metrics: &self.broker_metrics,
+            properties: &self.client_properties,
         }
     }
 }

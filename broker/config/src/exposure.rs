@@ -152,7 +152,12 @@ fn describe_http(settings: &Settings, url: &str) -> String {
         }
         ConsoleMode::Off | ConsoleMode::Read | ConsoleMode::Write => "no console",
     };
-    format!("{url} [{protocol}] {anyone}: metrics and health checks; {console}")
+    let names = if settings.access.authorizer.is_some() {
+        " (names only for this machine and for users who may describe the cluster)"
+    } else {
+        ""
+    };
+    format!("{url} [{protocol}] {anyone}: metrics and health checks{names}; {console}")
 }
 
 fn anyone_at(host: &str) -> &'static str {

@@ -16,10 +16,12 @@ mod server;
 mod threads;
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use admin::cluster::ConnectOptions;
 use operations::health::Obstacle;
-use sasl::Mechanism;
+use rustls::pki_types::CertificateDer;
+use sasl::{Mechanism, Secret};
 use security::tls::https::Https;
 use serde_json::Value;
 
@@ -28,7 +30,12 @@ pub use self::server::serve;
 /// The server's interface to its node. Any method may block.
 pub trait Node: Send + Sync + 'static {
     /// The metrics in the Prometheus text format. `None` while the node is starting or hangs.
-    fn metrics(&self) -> Option<String>;
+    fn metrics(&self, names: Names) -> Option<String>;
+    /// Decides whether a caller on another machine gets names in the metrics and in the reasons not to stop.
+    ///
+    /// # Errors
+    /// The caller has presented credentials that do not entitle it to them, or the node cannot decide now.
+    fn names_for(&self, peer: Peer, presented: &Presented) -> Result<Names, Refusal>;
     /// The liveness check: why the process should be restarted, or `None` if it is healthy.
     fn liveness_failure(&self) -> Option<&'static str>;
     /// The readiness check: why the node should not get clients now, or `None` if it is ready.
@@ -64,6 +71,8 @@ pub struct Peer {
     pub address: SocketAddr,
     /// The address of this machine that it connected to.
     pub server_address: IpAddr,
+    /// Whether it uses HTTPS.
+    pub is_encrypted: bool,
 }
 
 impl Peer {
@@ -72,6 +81,32 @@ impl Peer {
     pub fn is_local(self) -> bool {
         self.address.ip().is_loopback() || self.address.ip() == self.server_address
     }
+}
+
+/// Whether a response has the names of topics, groups, users and clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Names {
+    Shown,
+    Hidden,
+}
+
+/// The credentials of an HTTP request.
+#[derive(Debug)]
+pub struct Presented {
+    /// The chain that the TLS handshake has verified. Empty without a client certificate.
+    pub certificates: Vec<CertificateDer<'static>>,
+    /// The value of the header `Authorization`.
+    pub authorization: Option<Secret>,
+}
+
+/// Why a caller gets no metrics.
+#[derive(Debug)]
+pub enum Refusal {
+    /// The credentials are wrong. The response waits for this time, as on a listener.
+    Unauthenticated(Duration),
+    Forbidden(String),
+    /// The node is starting or hangs.
+    Unavailable,
 }
 
 /// The user of a console call.

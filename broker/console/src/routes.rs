@@ -8,11 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
-use hyper::header::CONTENT_TYPE;
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
+use rustls::pki_types::CertificateDer;
+use sasl::Secret;
 use schemas::Decoder;
 use tokio::sync::Mutex;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
@@ -20,7 +22,7 @@ use crate::safe_to_stop::{StopChecks, StopResponse};
 use crate::server::POOL;
 use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
-use crate::{Node, Peer, api, files, rebinding};
+use crate::{Names, Node, Peer, Presented, Refusal, api, files, rebinding};
 
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) const JSON: &str = "application/json";
@@ -29,18 +31,26 @@ const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// or send data elsewhere.
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 const BODY_BYTES_MAX: usize = 256 << 10;
-const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
+/// A proxy on this machine adds one of these to the requests of others.
+const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
+const AUTHENTICATION_THREADS: usize = 2;
 const CHECK_THREADS: usize = 2;
 const SCRAPE_THREADS: usize = 1;
 /// How long a request waits for a thread before it gets status 503.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What the connection reveals about the sender of a request.
-#[derive(Clone, Copy)]
 pub(crate) struct Client {
     pub(crate) peer: Peer,
-    /// The listener requires a client certificate, and none was presented.
-    pub(crate) lacks_certificate: bool,
+    pub(crate) certificates: Vec<CertificateDer<'static>>,
+    /// The listener requires a client certificate.
+    pub(crate) needs_certificate: bool,
+}
+
+impl Client {
+    fn lacks_certificate(&self) -> bool {
+        self.needs_certificate && self.certificates.is_empty()
+    }
 }
 
 pub(crate) struct Reply {
@@ -67,6 +77,7 @@ impl Reply {
 pub(crate) struct Routes {
     pub(crate) node: Arc<dyn Node>,
     decoder: Arc<Decoder>,
+    authentications: Threads,
     checks: Threads,
     stop_checks: StopChecks,
     scrapes: Threads,
@@ -81,6 +92,7 @@ impl Routes {
             stop_checks: StopChecks::new(Arc::clone(&node)),
             node,
             decoder: Arc::new(decoder),
+            authentications: Threads::new(AUTHENTICATION_THREADS),
             checks: Threads::new(CHECK_THREADS),
             scrapes: Threads::new(SCRAPE_THREADS),
             calls: Threads::new(capacity.calls),
@@ -92,7 +104,7 @@ impl Routes {
     pub(crate) async fn handle(
         &self,
         request: Request<Incoming>,
-        client: Client,
+        client: &Client,
         has_request: &HasRequest,
         wait_seconds: &AtomicU64,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
@@ -114,12 +126,24 @@ impl Routes {
                 if is_retriable {
                     response = response.header("retry-after", "1");
                 }
-                // the reasons name topics, which `/metrics` hides from this client too
-                if client.lacks_certificate {
-                    plain(status)
-                } else {
+                // the reasons name topics
+                if status != StatusCode::SERVICE_UNAVAILABLE
+                    || matches!(
+                        self.names(request.headers(), client).await?,
+                        Ok(Names::Shown)
+                    )
+                {
                     Reply::new(status, TEXT, body)
+                } else {
+                    plain(status)
                 }
+            }
+            (None, &Method::GET | &Method::HEAD, "/metrics") => {
+                let reply = self.metrics(request.headers(), client).await?;
+                if reply.status == StatusCode::UNAUTHORIZED {
+                    response = response.header(WWW_AUTHENTICATE, "Basic realm=\"Millrace\"");
+                }
+                reply
             }
             (None, &Method::GET | &Method::HEAD, path) => self.get(path, client.peer).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
@@ -135,10 +159,10 @@ impl Routes {
         Ok(response.body(reply.body.into())?)
     }
 
-    fn rejection(&self, request: &Request<Incoming>, client: Client) -> Option<&'static str> {
+    fn rejection(&self, request: &Request<Incoming>, client: &Client) -> Option<&'static str> {
         let path = request.uri().path();
         let headers = request.headers();
-        if client.lacks_certificate && !PROBES.contains(&path) {
+        if client.lacks_certificate() && matches!(path, "/api" | "/metrics") {
             return Some("a client certificate is required");
         }
         // Scrapers are exempt: they use host names that the node cannot know.
@@ -148,6 +172,54 @@ impl Routes {
             .then_some("this name is not in millrace.console.hosts")
     }
 
+    async fn names(
+        &self,
+        headers: &HeaderMap,
+        client: &Client,
+    ) -> anyhow::Result<Result<Names, Refusal>> {
+        let peer = client.peer;
+        if peer.is_local() && !PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)) {
+            return Ok(Ok(Names::Shown));
+        }
+        if client.lacks_certificate() {
+            return Ok(Ok(Names::Hidden));
+        }
+        let authorization = headers.get(AUTHORIZATION);
+        let presented = Presented {
+            certificates: client.certificates.clone(),
+            authorization: authorization
+                .map(|value| Secret::new(String::from_utf8_lossy(value.as_bytes()))),
+        };
+        let decide = move |node: &dyn Node| node.names_for(peer, &presented);
+        let decided = self
+            .run(&self.authentications, peer.address.ip(), decide)
+            .await?;
+        if let Some(Err(Refusal::Unauthenticated(delay))) = &decided {
+            sleep(*delay).await;
+        }
+        Ok(decided.unwrap_or(Err(Refusal::Unavailable)))
+    }
+
+    async fn metrics(&self, headers: &HeaderMap, client: &Client) -> anyhow::Result<Reply> {
+        let names = match self.names(headers, client).await? {
+            Ok(names) => names,
+            Err(Refusal::Unauthenticated(_)) => return Ok(plain(StatusCode::UNAUTHORIZED)),
+            Err(Refusal::Forbidden(reason)) => {
+                return Ok(Reply::new(StatusCode::FORBIDDEN, TEXT, reason));
+            }
+            Err(Refusal::Unavailable) => return Ok(plain(StatusCode::SERVICE_UNAVAILABLE)),
+        };
+        let metrics = move |node: &dyn Node| match node.metrics(names) {
+            Some(mut text) => {
+                text.shrink_to_fit();
+                Reply::new(StatusCode::OK, METRICS, text)
+            }
+            None => plain(StatusCode::SERVICE_UNAVAILABLE),
+        };
+        self.run_memory_intensive(&self.scrapes, client.peer.address.ip(), metrics)
+            .await
+    }
+
     async fn get(&self, path: &str, peer: Peer) -> anyhow::Result<Reply> {
         let address = peer.address.ip();
         let probe_reply = |reason: Option<&str>| {
@@ -155,13 +227,6 @@ impl Routes {
                 || plain(StatusCode::OK),
                 |reason| Reply::new(StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{reason}\n")),
             )
-        };
-        let metrics = |node: &dyn Node| match node.metrics() {
-            Some(mut text) => {
-                text.shrink_to_fit();
-                Reply::new(StatusCode::OK, METRICS, text)
-            }
-            None => plain(StatusCode::SERVICE_UNAVAILABLE),
         };
         match path {
             "/healthz" => {
@@ -175,10 +240,6 @@ impl Routes {
                     probe_reply(node.readiness_failure().as_deref())
                 })
                 .await
-            }
-            "/metrics" => {
-                self.run_memory_intensive(&self.scrapes, address, metrics)
-                    .await
             }
             _ => Ok(files::find(path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
@@ -229,14 +290,27 @@ impl Routes {
         address: IpAddr,
         task: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
     ) -> anyhow::Result<Reply> {
-        let Ok(permit) = timeout(QUEUE_TIMEOUT, threads.acquire(address)).await else {
+        let reply = self.run(threads, address, task).await?;
+        Ok(reply.unwrap_or_else(|| {
             let reason = "too many requests are in progress; retry\n";
-            return Ok(Reply::new(StatusCode::SERVICE_UNAVAILABLE, TEXT, reason));
+            Reply::new(StatusCode::SERVICE_UNAVAILABLE, TEXT, reason)
+        }))
+    }
+
+    /// `None` if no thread becomes free in time.
+    async fn run<T: Send + 'static>(
+        &self,
+        threads: &Threads,
+        address: IpAddr,
+        task: impl FnOnce(&dyn Node) -> T + Send + 'static,
+    ) -> anyhow::Result<Option<T>> {
+        let Ok(permit) = timeout(QUEUE_TIMEOUT, threads.acquire(address)).await else {
+            return Ok(None);
         };
         let node = Arc::clone(&self.node);
         let permit = permit?;
         // the work keeps its permit when the client goes away
-        Ok(POOL.run(move || (task(&*node), permit)).await?.0)
+        Ok(Some(POOL.run(move || (task(&*node), permit)).await?.0))
     }
 }
 

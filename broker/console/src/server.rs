@@ -23,6 +23,8 @@ use crate::routes::{Client, Routes};
 use crate::{Node, Peer};
 
 const HEAD_BYTES_MAX: usize = 64 << 10;
+/// The first byte of a TLS handshake. No HTTP method begins with it.
+const TLS_HANDSHAKE: u8 = 0x16;
 /// The timeout for each of the TLS handshake, the request head and the request body.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection serves one request, so this timeout also bounds a slow reader.
@@ -100,6 +102,8 @@ async fn sample(node: Arc<dyn Node>) {
     }
 }
 
+/// A port with TLS also serves plain HTTP, so that probes and hooks need no trust store. The routes decide what a
+/// caller gets over it.
 async fn secure(
     routes: &Routes,
     stream: TcpStream,
@@ -112,19 +116,28 @@ async fn secure(
         peer: Peer {
             address,
             server_address: stream.local_addr()?.ip().to_canonical(),
+            is_encrypted: false,
         },
-        lacks_certificate: false,
+        certificates: Vec::new(),
+        needs_certificate: false,
     };
     let Some(https) = routes.node.tls() else {
-        return serve_http(routes, stream, client, has_request, wait_seconds).await;
+        return serve_http(routes, stream, &client, has_request, wait_seconds).await;
     };
+    client.needs_certificate = https.requires_certificate;
+    let mut first = [0];
+    timeout(READ_TIMEOUT, stream.peek(&mut first)).await??;
+    if first != [TLS_HANDSHAKE] {
+        return serve_http(routes, stream, &client, has_request, wait_seconds).await;
+    }
     let stream = timeout(READ_TIMEOUT, TlsAcceptor::from(https.config).accept(stream)).await??;
-    client.lacks_certificate =
-        https.requires_certificate && stream.get_ref().1.peer_certificates().is_none();
+    client.peer.is_encrypted = true;
+    let certificates = stream.get_ref().1.peer_certificates();
+    client.certificates = certificates.unwrap_or_default().to_vec();
     Box::pin(serve_http(
         routes,
         stream,
-        client,
+        &client,
         has_request,
         wait_seconds,
     ))
@@ -134,7 +147,7 @@ async fn secure(
 async fn serve_http(
     routes: &Routes,
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    client: Client,
+    client: &Client,
     has_request: &HasRequest,
     wait_seconds: &AtomicU64,
 ) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@ pub mod authentication;
 pub mod authorizer;
 pub mod delegation_token;
 pub mod http_client;
+pub mod http_credentials;
 mod inter_broker;
 mod java_regex;
 pub mod kerberos;

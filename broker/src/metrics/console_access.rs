@@ -24,7 +24,11 @@ use security::tls::TlsServer;
 use security::tls::client::console_config;
 use security::{ListenerSecurity, Security};
 
-type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
+pub(super) type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
+
+pub(super) const NEEDS_HTTPS: &str = "the listener uses TLS or SASL, so other hosts need HTTPS: set millrace.http.tls=true \
+                                      and use https://, or set millrace.console.allow.plaintext=true behind a proxy \
+                                      that terminates TLS";
 
 /// The console's TLS configuration for each listener that it has used. A reload of the security settings replaces a
 /// listener's `TlsServer`, and only then are the stores read again.
@@ -76,6 +80,11 @@ pub(super) fn security_rank(security: &ListenerSecurity) -> (bool, bool) {
     (security.sasl.is_none(), security.tls.is_none())
 }
 
+/// Whether the caller's credentials and records do not cross a network in clear text.
+pub(super) fn is_protected(settings: &Settings, peer: Peer) -> bool {
+    peer.is_encrypted || peer.is_local() || settings.monitoring.allows_plaintext
+}
+
 /// `settings` are those of the startup; `current_settings` includes the dynamic ones.
 ///
 /// # Errors
@@ -85,6 +94,7 @@ pub(super) fn route_for(
     current_settings: &Settings,
     security: &Security,
     tls_clients: &TlsClients,
+    acls: &AclsImage,
     peer: Peer,
 ) -> anyhow::Result<ConsoleAccess> {
     let monitoring = &settings.monitoring;
@@ -95,9 +105,18 @@ pub(super) fn route_for(
     let (listener, ListenerSecurity { tls, sasl }) =
         choose(settings, current_settings, security, peer)?;
     ensure!(
-        tls.is_none() || monitoring.has_tls || monitoring.allows_plaintext || peer.is_local(),
-        "the console's listener uses TLS, so other hosts need HTTPS: set millrace.http.tls=true, \
-         or millrace.console.allow.plaintext=true behind a proxy that terminates TLS"
+        (tls.is_none() && sasl.is_none()) || is_protected(settings, peer),
+        NEEDS_HTTPS
+    );
+    let has_authorizer = settings.access.enforced(!acls.is_empty()).is_some();
+    ensure!(
+        sasl.is_some()
+            || !has_authorizer
+            || peer.is_local()
+            || monitoring.console_listener.is_some(),
+        "this node enforces ACLs, and the console's listener has no SASL users: \
+         millrace.console.listener={} opens it to anonymous callers on other hosts",
+        listener.endpoint.name
     );
     let tls = tls
         .as_ref()

@@ -5,10 +5,37 @@ use std::fmt::{Display, Write as _};
 use std::ops::Range;
 use std::time::Duration;
 
+use console::Names;
 use hdrhistogram::Histogram;
 
 /// The value of every label of the series that aggregates those beyond the series limit.
 const OTHERS: &str = "(others)";
+
+/// The labels that describe only the node. Any other may name a topic, a group, a user or a client, so a series that has
+/// one is left out if names are hidden. TLS shows the subjects of certificates to everyone.
+const PUBLIC_LABELS: [&str; 21] = [
+    "activity",
+    "address",
+    "cause",
+    "clientid",
+    "current_state",
+    "directory",
+    "durability",
+    "error",
+    "id",
+    "io",
+    "kind",
+    "listener",
+    "purpose",
+    "quantile",
+    "request",
+    "role",
+    "shard",
+    "store",
+    "subject",
+    "use",
+    "version",
+];
 
 /// The bounds of buckets are these powers of two, in microseconds: the shards' histograms have bounds there.
 const BUCKETS: Range<u32> = 6..26;
@@ -19,6 +46,7 @@ pub(super) type Labels<'a> = &'a [(&'a str, &'a dyn Display)];
 pub(super) struct Exposition {
     pub(super) text: String,
     pub(super) series_max: usize,
+    pub(super) names: Names,
 }
 
 /// The series of one metric. Values with the same labels add up.
@@ -26,10 +54,16 @@ pub(super) struct Exposition {
 pub(super) struct Family {
     values: BTreeMap<String, f64>,
     series_max: usize,
+    names: Names,
 }
 
 impl Family {
     pub(super) fn add(&mut self, labels: Labels<'_>, value: f64) {
+        if self.names == Names::Hidden
+            && !labels.iter().all(|label| PUBLIC_LABELS.contains(&label.0))
+        {
+            return;
+        }
         let mut key = label_text(labels.iter().copied());
         if self.values.len() >= self.series_max && !self.values.contains_key(&key) {
             key = label_text(labels.iter().map(|label| (label.0, OTHERS)));
@@ -68,6 +102,7 @@ impl Exposition {
         let mut family = Family {
             values: BTreeMap::new(),
             series_max: self.series_max,
+            names: self.names,
         };
         fill(&mut family);
         for name in names.split(' ').filter(|_| !family.values.is_empty()) {
@@ -132,6 +167,7 @@ mod tests {
         let mut out = Exposition {
             text: String::new(),
             series_max: 1,
+            names: Names::Shown,
         };
         out.many("m", "Help.", |family| {
             ["a\"\n\\", "b", "c", "a\"\n\\"]

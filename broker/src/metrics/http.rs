@@ -13,7 +13,7 @@ use security::Security;
 use security::tls::https::Https;
 use socket2::SockRef;
 
-use crate::metrics::console_access::{candidates, security_rank};
+use crate::metrics::console_access::{Candidate, candidates, security_rank};
 use crate::metrics::monitor::Monitor;
 use crate::net::listener;
 
@@ -81,9 +81,25 @@ pub(crate) fn start(
     Ok(address)
 }
 
-pub(super) fn tls(settings: &Settings, security: &Security) -> Option<Https> {
-    let (_, secured) = candidates(settings, security)
+/// The listener whose certificate and users the port has: the console's, or without a broker that of the controller.
+pub(super) fn listener_of_port<'a>(
+    settings: &'a Settings,
+    security: &'a Security,
+) -> Option<Candidate<'a>> {
+    let of_controller = settings.listeners.iter().zip(&security.listeners);
+    let is_unnamed = settings.monitoring.console_listener.is_none();
+    let of_controller = of_controller.filter(|_| is_unnamed && !settings.cluster.has_broker);
+    candidates(settings, security)
+        .chain(of_controller)
         .min_by_key(|(_, secured)| security_rank(secured))
-        .filter(|_| settings.monitoring.has_tls)?;
-    Some(secured.tls.as_ref()?.https.clone())
+}
+
+pub(super) fn tls(settings: &Settings, security: &Security) -> Option<Https> {
+    let monitoring = &settings.monitoring;
+    let (listener, secured) =
+        listener_of_port(settings, security).filter(|_| monitoring.has_tls)?;
+    let mut https = secured.tls.as_ref()?.https.clone();
+    // The certificates that a controller requires of nodes say nothing about what clients have.
+    https.requires_certificate &= !listener.controller || monitoring.console_listener.is_some();
+    Some(https)
 }

@@ -8,6 +8,7 @@ mod gather;
 pub(crate) mod http;
 pub(crate) mod meters;
 pub(crate) mod monitor;
+mod name_access;
 pub(crate) mod partition_changes;
 mod probes;
 pub(crate) mod pushed;

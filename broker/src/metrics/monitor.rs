@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use config::Settings;
-use console::{ConsoleAccess, Node, Peer, User};
+use console::{ConsoleAccess, Names, Node, Peer, Presented, Refusal, User};
 use host::directory::volume;
 use host::log_dir::LogDirs;
 use host::process_metrics::ProcessMetric;
@@ -36,7 +36,7 @@ use crate::metrics::pushed::Pushed;
 use crate::metrics::series::Scrape;
 use crate::metrics::timing::TOTAL;
 use crate::metrics::totals::{Totals, Window};
-use crate::metrics::{console_access, gather, http};
+use crate::metrics::{console_access, gather, http, name_access};
 use crate::net::close_log;
 use crate::shard::mailbox::Lanes;
 use crate::shard::{ACCEPTOR, Shard};
@@ -205,16 +205,29 @@ impl Monitor {
         })?
         .pop()
     }
+
+    /// Fails if the caller could not try its credentials on a listener.
+    fn check_address(&self, peer: Peer) -> anyhow::Result<()> {
+        let limits = self.query_shards(|shard| ready(shard.clients.counts.limits()));
+        // the first shard accepts the connections
+        let limits = limits.as_deref().and_then(<[_]>::first);
+        ensure!(
+            !limits.context(NOT_SERVING)?.blocks(peer.address.ip()),
+            "the listeners accept no connection from this address: see max.connections.per.ip.overrides"
+        );
+        Ok(())
+    }
 }
 
 impl Node for Monitor {
-    fn metrics(&self) -> Option<String> {
+    fn metrics(&self, names: Names) -> Option<String> {
         let (image, settings) = self.image_and_settings()?;
         let shards = self.query_shards(gather::snapshot)?;
         let mut samples = self.samples();
         let mut out = Exposition {
             text: String::new(),
             series_max: settings.monitoring.series_max,
+            names,
         };
 
         let scrape = Scrape {
@@ -238,8 +251,26 @@ impl Node for Monitor {
         };
         scrape.write(&mut out);
         samples.pushed.take_queued(out.series_max);
-        samples.pushed.write(&mut out);
+        if names == Names::Shown {
+            samples.pushed.write(&mut out);
+        }
         Some(out.text)
+    }
+
+    fn names_for(&self, peer: Peer, presented: &Presented) -> Result<Names, Refusal> {
+        let (image, _) = self.image_and_settings().ok_or(Refusal::Unavailable)?;
+        let is_enforced = self
+            .settings
+            .access
+            .enforced(!image.acls.is_empty())
+            .is_some();
+        if is_enforced && (presented.authorization.is_some() || !presented.certificates.is_empty())
+        {
+            self.check_address(peer)
+                .map_err(|error| Refusal::Forbidden(error.to_string()))?;
+        }
+        let security = self.security.load_full();
+        name_access::decide(&self.settings, &security, &image, peer, presented)
     }
 
     fn liveness_failure(&self) -> Option<&'static str> {
@@ -356,22 +387,23 @@ impl Node for Monitor {
     fn access(&self, peer: Peer) -> anyhow::Result<ConsoleAccess> {
         // in this order the settings are at least as new as the security that was loaded from them
         let security = self.security.load_full();
-        let (_, now) = self.image_and_settings().context(NOT_SERVING)?;
-        let limits = self.query_shards(|shard| ready(shard.clients.counts.limits()));
-        // the first shard accepts the connections
-        let limits = limits.as_deref().and_then(<[_]>::first);
-        ensure!(
-            !limits.context(NOT_SERVING)?.blocks(peer.address.ip()),
-            "the listeners accept no connection from this address: see max.connections.per.ip.overrides"
-        );
-        console_access::route_for(&self.settings, &now, &security, &self.tls_clients, peer)
+        let (image, now) = self.image_and_settings().context(NOT_SERVING)?;
+        self.check_address(peer)?;
+        console_access::route_for(
+            &self.settings,
+            &now,
+            &security,
+            &self.tls_clients,
+            &image.acls,
+            peer,
+        )
     }
 
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()> {
-        let Some(authorizer) = &self.settings.access.authorizer else {
+        let (image, _) = self.image_and_settings().context(NOT_SERVING)?;
+        let Some(authorizer) = self.settings.access.enforced(!image.acls.is_empty()) else {
             return Ok(());
         };
-        let (image, _) = self.image_and_settings().context(NOT_SERVING)?;
         ensure!(
             !console_access::bypasses_host_acls(authorizer, &image.acls, peer, user),
             "the console would bypass an ACL that names a host: use a Kafka client"

@@ -32,6 +32,7 @@ ACTIVE_CONTROLLERS = "kafka_controller_kafkacontroller_activecontrollercount"
 FAULTS = {
     "CompactionBehind": {"kafka_log_logcleanermanager_time_since_last_run_ms": ("4000000+0", "15000+0")},
     "PartitionsUncleanable": {"kafka_log_logcleanermanager_uncleanable_partitions_count": ("1+0", "0+0")},
+    "ScrapeWithoutCredentials": {"millrace_metrics_names_hidden": ("1+0", "0+0")},
     "VoterMissing": {"millrace_quorum_missing_voters": ("1+0", "0+0")},
     "BrokerFenced": {
         "kafka_controller_kafkacontroller_fencedbrokercount": ("1+0", "1+0"),

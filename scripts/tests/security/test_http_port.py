@@ -28,7 +28,7 @@ pytestmark = pytest.mark.usefixtures("millrace_only")
 # Both exist only in the network namespace of an isolated test.
 THIS_HOST, OTHER_HOST = "10.77.0.1", "10.77.0.2"
 BROWSER, OTHER_BROWSER = "127.0.0.77", "127.0.0.78"
-UNAVAILABLE = 503
+NOT_FOUND, UNAVAILABLE = 404, 503
 # Below the broker's timeouts for stalled connections (10 s for HTTP, 25 s for SASL), which would end a blockage too.
 HTTP_SECONDS, SASL_SECONDS = 8, 20
 TCP_SEGMENT_BYTES = 1448
@@ -114,9 +114,15 @@ def test_the_http_port_does_not_bypass_client_certificates(cluster, node, author
     start(node, settings | {"millrace.console.listener": "CLIENTS", "millrace.http.tls": True})
     for probe in ("/healthz", "/readyz"):
         expect(request(address, probe, tls=anonymous), OK)
-    assert request(address, "/safe-to-stop", tls=anonymous) == (UNAVAILABLE, "503 Service Unavailable\n")
-    expect(request(address, "/safe-to-stop", tls=trusted), UNAVAILABLE, "majority")
-    expect(request(address, "/metrics", tls=anonymous), FORBIDDEN, "certificate")
+        expect(request(address, probe), OK)
+    expect(request(address, "/unformatted"), NOT_FOUND)  # by which a pod with an empty volume finds a running node
+    proxied = {"X-Forwarded-For": OTHER_HOST}
+    hidden = request(address, "/safe-to-stop", headers=proxied, tls=anonymous)
+    assert hidden == (UNAVAILABLE, "503 Service Unavailable\n")
+    expect(request(address, "/safe-to-stop", headers=proxied, tls=trusted), UNAVAILABLE, "majority")
+    expect(request(address, "/safe-to-stop"), UNAVAILABLE, "majority")
+    for tls in (anonymous, None):
+        expect(request(address, "/metrics", tls=tls), FORBIDDEN, "certificate")
     expect(request(address, "/metrics", tls=trusted), OK)
     expect(topics(address, tls=trusted), FORBIDDEN)
     with pytest.raises((ssl.SSLError, ConnectionError)):
@@ -168,6 +174,20 @@ def test_other_hosts_get_no_console_that_is_weaker_than_the_listener(node, autho
     expect(topics(public, ALICE, source=OTHER_HOST), OK)
     start(node, secured | {"millrace.http.tls": True})
     expect(topics(public, ALICE, source=OTHER_HOST, tls=trusting(authority)), OK)
+    expect(topics(public, ALICE, source=OTHER_HOST), FORBIDDEN, "HTTPS")
+
+    start(node, exposed | sasl(node, "SASL_PLAINTEXT", host=""))
+    expect(topics(local, ALICE), OK)
+    expect(topics(public, ALICE, source=OTHER_HOST), FORBIDDEN, "HTTPS")
+    expect(request(public, "/api", {"call": "about"}, source=OTHER_HOST), FORBIDDEN)
+
+    anonymous = exposed | {"listeners": f"PLAINTEXT://{THIS_HOST}:{node.port}", "super.users": "User:ANONYMOUS"}
+    anonymous["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    start(node, anonymous)
+    expect(topics(local), OK)
+    expect(topics(public, source=OTHER_HOST), FORBIDDEN, "enforces ACLs")
+    start(node, anonymous | {"millrace.console.listener": "PLAINTEXT"})
+    expect(topics(public, source=OTHER_HOST), OK)
 
     start(node, exposed)
     expect(topics(local), OK)

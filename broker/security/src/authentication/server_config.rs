@@ -7,18 +7,22 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use config::listener_config::ListenerConfig;
-use sasl::Mechanism;
-use sasl::plain::Users;
-use sasl::scram::Scram;
+use sasl::plain::{self, Users};
+use sasl::scram::{self, Scram};
+use sasl::{Denied, Mechanism, Secret, bearer};
 
+use super::exchange::{AuthenticationContext, Progress, SaslExchange};
 use super::jwks::KeySet;
 use super::jwt::ClaimRules;
 use super::modules::{class, mechanism, modules};
 use super::refreshed::Refreshed;
 use super::token_validation;
+use crate::http_credentials::HttpCredentials;
 use crate::kerberos::KerberosServer;
+use crate::principal::Principal;
 
 pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
+const FAILED: &str = "Authentication failed";
 
 /// The SASL configuration of one listener.
 #[derive(Debug)]
@@ -45,6 +49,42 @@ pub(super) enum Verifier {
     /// Without a key set, tokens are unsigned.
     Bearer(Option<Refreshed<KeySet>>, ClaimRules),
     Kerberos(KerberosServer),
+}
+
+impl Verifier {
+    /// Runs the mechanism's exchange in place of a client with these credentials. `None` if it has another kind.
+    fn verify(
+        &self,
+        credentials: &HttpCredentials,
+        context: AuthenticationContext<'_>,
+    ) -> Option<Result<Principal, Denied>> {
+        let mut client = None;
+        let message = Secret::new(match (self, credentials) {
+            (Self::Plain(_), HttpCredentials::Password { user, password }) => {
+                plain::message(user, password)
+            }
+            (Self::Scram(scram), HttpCredentials::Password { user, password }) => {
+                let own = scram::Client::new(*scram, user, scram::nonce());
+                client.insert((own, password)).0.greeting()
+            }
+            (Self::Bearer(..), HttpCredentials::Token(token)) => bearer::message(token),
+            _ => return None,
+        });
+        let first = SaslExchange::First.evaluate(self, message.expose().as_bytes(), context);
+        // What follows is the proof of SCRAM, or the acknowledgement of a rejected token.
+        let last = first.and_then(|(challenge, progress)| match progress {
+            Progress::Continue(exchange) => {
+                let proof = client.and_then(|(own, password)| own.prove(&challenge, password));
+                let message = proof.map(|proof| proof.message).unwrap_or_default();
+                Ok(exchange.evaluate(self, message.as_bytes(), context)?.1)
+            }
+            done @ Progress::Authenticated(_) => Ok(done),
+        });
+        Some(last.and_then(|progress| match progress {
+            Progress::Authenticated(identity) => Ok(identity.principal),
+            Progress::Continue(_) => Err(Denied::new(FAILED, "the exchange is incomplete")),
+        }))
+    }
 }
 
 impl SaslServerConfig {
@@ -101,6 +141,29 @@ impl SaslServerConfig {
              another one in millrace.console.listener"
         );
         Ok(typed)
+    }
+
+    /// Authenticates the value of an HTTP request's `Authorization` header. HTTP names no mechanism, so a password is
+    /// tried with each.
+    ///
+    /// # Errors
+    /// No mechanism accepts the credentials.
+    pub fn authenticate_http(
+        &self,
+        header: &Secret,
+        context: AuthenticationContext<'_>,
+    ) -> Result<Principal, Denied> {
+        let credentials = HttpCredentials::parse(header)
+            .ok_or_else(|| Denied::new(FAILED, "the header is neither Basic nor Bearer"))?;
+        let mut denied = Denied::new(FAILED, "no enabled mechanism has such credentials");
+        for enabled in &self.mechanisms {
+            match enabled.verifier.verify(&credentials, context) {
+                Some(Ok(principal)) => return Ok(principal),
+                Some(Err(error)) => denied = error,
+                None => {}
+            }
+        }
+        Err(denied)
     }
 
     pub fn kerberos(&self) -> Option<&KerberosServer> {

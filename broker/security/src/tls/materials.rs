@@ -82,7 +82,7 @@ impl KeyMaterial {
     }
 }
 
-fn own_keys(settings: &ListenerConfig<'_>) -> anyhow::Result<Vec<KeyEntry>> {
+pub(crate) fn own_keys(settings: &ListenerConfig<'_>) -> anyhow::Result<Vec<KeyEntry>> {
     let [key, chain] = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
     let key_password = settings.get("ssl.key.password");
     match (settings.get(key), settings.get(chain)) {

@@ -16,6 +16,6 @@ mod subject;
 mod warnings;
 
 pub(crate) use self::client::client_config;
-pub(crate) use self::materials::trusted_or_system;
+pub(crate) use self::materials::{own_keys, trusted_or_system};
 pub use self::server::TlsServer;
 pub(crate) use self::subject::subject_name;

@@ -1,6 +1,7 @@
 //! Metrics of conditions that need an operator before they cause failures: voters, certificates, reassignments and
 //! replication throttles. Pure.
 
+use console::Names;
 use host::process_metrics::ProcessMetric;
 
 use crate::metrics::exposition::Exposition;
@@ -16,6 +17,12 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     if scrape.settings.cluster.has_broker {
         replication(scrape, out);
+        let are_hidden = out.names == Names::Hidden;
+        out.one(
+            "millrace_metrics_names_hidden",
+            "1 if this response lacks the series that name topics, groups, users or clients, because the request had no credentials.",
+            are_hidden.into(),
+        );
     }
 }
 

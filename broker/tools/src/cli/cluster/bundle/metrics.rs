@@ -10,7 +10,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use config::client_properties::{Properties, to_layers};
 use config::listeners::{Endpoint, HostPort};
 use config::monitoring::HTTP_LISTENER;
-use security::http_client;
+use sasl::Secret;
+use security::{http_client, http_credentials, outbound};
 
 use super::Node;
 use super::redaction::Configs;
@@ -54,11 +55,22 @@ pub(super) fn scrape(
 }
 
 fn get(properties: &Properties, url: &str) -> Result<String> {
-    let config = http_client::config(&to_layers(properties))?
-        .proxy(None)
-        .max_redirects(0)
-        .timeout_global(Some(TIMEOUT));
-    let body = config.build().new_agent().get(url).call()?.into_body();
+    let layers = to_layers(properties);
+    let agent = http_client::for_node(&layers, url, TIMEOUT)?;
+    let credentials = outbound::of_tool(&layers)?.credentials;
+    let header = credentials
+        .filter(|_| url.starts_with("https://"))
+        .and_then(|credentials| http_credentials::header(&credentials));
+    let authenticated = |header: Secret| {
+        let request = agent.get(url).header("authorization", header.expose());
+        request.call().ok()
+    };
+    // The user may be one of another listener. The node then responds with the metrics that name nothing.
+    let response = match header.and_then(authenticated) {
+        Some(response) => response,
+        None => agent.get(url).call()?,
+    };
+    let body = response.into_body();
     Ok(body.into_with_config().limit(BYTES_MAX).read_to_string()?)
 }
 
