@@ -58,6 +58,7 @@ controllers:
   topologySpreadConstraints: []
 
 tls:
+  # For all listeners, and HTTPS for the metrics and the console.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it.
   secretName: ""
@@ -84,7 +85,10 @@ acls:
 
 # A Service and an advertised address for each broker. {id} stands for the broker's id.
 external:
+  # Needs sasl.enabled or tls.clientAuth: required.
   enabled: false
+  # Enables it without either. Anyone who reaches a broker can then read, write and delete all data.
+  allowUnauthenticated: false
   # NodePort or LoadBalancer.
   type: NodePort
   # NodePort: the port of broker 0; the others follow.
@@ -125,6 +129,11 @@ serviceMonitor:
   # Labels by which Prometheus selects the ServiceMonitor and the PrometheusRule.
   labels: {}
   interval: 30s
+  # With SASL: a Secret with the username and password of a user who may describe the cluster. With ACLs, the metrics
+  # of topics, groups and users need it.
+  secretName: ""
+  # With tls.clientAuth: required: a Secret with tls.crt and tls.key, the client certificate of Prometheus.
+  tlsSecretName: ""
   # The job label of the metrics; by default, the names' prefix.
   job: ""
   # The text of a rule file, for a PrometheusRule: --set-file serviceMonitor.rules=deploy/alerts.yaml

@@ -56,11 +56,23 @@ EVERYTHING = {
     "extraVolumes": [{"name": "a", "emptyDir": {}}],
     "extraVolumeMounts": [{"name": "a", "mountPath": "/a"}],
 }
+MONITOR_WITH_USER = {"enabled": True, "secretName": "scraper"}
+MONITORED_WITH_CREDENTIALS = {
+    "clusterDomain": "cluster.local",
+    "tls": TLS | {"clientAuth": "required"},
+    "sasl": SASL,
+    "serviceMonitor": MONITOR_WITH_USER | {"tlsSecretName": "scraper-tls"},
+}
 VALID = [
     {},
     EVERYTHING,
     {"brokers": {"count": 1}, "controllers": {"count": 1}},
-    {"external": {"enabled": True, "hosts": ["a", "b", "c", "2001:db8::1"]}, "rack": {"enabled": True, "from": "pod"}},
+    {
+        "external": {"enabled": True, "allowUnauthenticated": True, "hosts": ["a", "b", "c", "2001:db8::1"]},
+        "rack": {"enabled": True, "from": "pod"},
+    },
+    MONITORED_WITH_CREDENTIALS,
+    {"sasl": SASL, "serviceMonitor": MONITOR_WITH_USER, "config": {"millrace.console.allow.plaintext": True}},
 ]
 INVALID = [
     ({"replicas": 4}, "'replicas' not allowed"),
@@ -76,6 +88,11 @@ INVALID = [
     ({"acls": {"enabled": True}, "tls": TLS}, "needs authentication"),
     ({"external": {"enabled": True, "hosts": ["a"]}}, "1 entries for 3 brokers"),
     ({"external": LOAD_BALANCER | {"host": "kafka.example.test"}}, "its own host"),
+    ({"external": {"enabled": True}}, "external.enabled needs authentication"),
+    ({"external": LOAD_BALANCER, "tls": TLS}, "external.enabled needs authentication"),
+    ({"serviceMonitor": MONITOR_WITH_USER, "tls": TLS}, "needs sasl.enabled"),
+    ({"serviceMonitor": MONITOR_WITH_USER, "sasl": SASL}, "clear text"),
+    ({"serviceMonitor": {"enabled": True}, "tls": TLS | {"clientAuth": "required"}}, "serviceMonitor.tlsSecretName"),
     ({"serviceMonitor": {"enabled": True, "rules": "deploy/alerts.yaml"}}, "--set-file"),
     ({"config": {"listeners": "A://:1"}}, "cannot set listeners"),
     ({"config": {"log.retention.ms": 2**63 - 1}}, "log.retention.ms"),
@@ -149,6 +166,22 @@ def test_prometheus_scrapes_every_pod_once_and_has_the_alerts(objects):
         assert ports == [9644]
     job = endpoint["relabelings"][0]["replacement"]
     assert rule["spec"] == yaml.safe_load(ALERTS.read_text().replace('job="millrace"', f'job="{job}"'))
+
+
+def test_prometheus_sends_its_credentials_over_https_to_verified_nodes():
+    objects = render(MONITORED_WITH_CREDENTIALS)
+    [monitor] = of_kind(objects, "ServiceMonitor").values()
+    [endpoint] = monitor["spec"]["endpoints"]
+    assert endpoint["scheme"] == "https"
+    assert endpoint["tlsConfig"] == {
+        "ca": {"secret": {"name": TLS["secretName"], "key": "ca.crt"}},
+        "serverName": "shop-millrace-0.shop-millrace.streaming.svc.cluster.local",
+        "cert": {"secret": {"name": "scraper-tls", "key": "tls.crt"}},
+        "keySecret": {"name": "scraper-tls", "key": "tls.key"},
+    }
+    assert endpoint["basicAuth"] == {key: {"name": "scraper", "key": key} for key in ("username", "password")}
+    files = of_kind(objects, "ConfigMap")["shop-millrace"]["data"]
+    assert "millrace.http.tls=true" in files["broker-controller.properties"]
 
 
 def test_the_cluster_id_depends_on_the_namespace(objects):

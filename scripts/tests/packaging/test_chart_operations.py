@@ -30,7 +30,7 @@ pytestmark = ON_KUBERNETES
 
 LAST_RELEASE = "45643da8"
 MAINTENANCE_FILE = "/var/lib/kafka/data/maintenance"
-EXTERNAL = {"external": {"enabled": True}}
+EXTERNAL = {"external": {"enabled": True, "allowUnauthenticated": True}}
 STORE_WITHOUT_SCHEME = {
     "remote.log.storage.system.enable": True,
     "rsm.config.storage.backend.class": "S3Storage",
@@ -107,12 +107,13 @@ def test_no_record_is_lost_from_the_last_release_to_the_uninstall(cleanup, direc
     release = Release(
         cleanup, directory, dns_seconds=30, old_binary=paths.CACHE / f"old-release/{LAST_RELEASE}/millrace"
     )
-    release.install(EXTERNAL | {"image": {"tag": "old"}, "rack": {"enabled": True}}, directory / chart)
+    old_values = {"external": {"enabled": True}, "image": {"tag": "old"}, "rack": {"enabled": True}}
+    release.install(old_values, directory / chart)
     assert sorted(release.wait_for_members(3)) == ["zone-1", "zone-2", "zone-3"]
     release.admin("topic create orders -p 6")
     with release.outside_client(NODE_PORT):
         # The new chart must also run the old image.
-        for values in ({}, {"image": {"tag": "next"}}):
+        for values in (EXTERNAL, {"image": {"tag": "next"}}):
             assert release.upgrade(values) == [FIRST, SECOND, THIRD]
         check_rollback_replaces_an_unjoined_pod(release)
         check_bad_upgrades_touch_no_pod(release)
@@ -206,7 +207,7 @@ def check_init_container_refuses(release):
 @pytest.mark.release
 def test_no_record_is_lost_by_a_power_cut_or_lost_volumes(release):
     hosts = NODE_ADDRESSES[::-1]
-    release.install({"external": {"enabled": True, "hosts": hosts}})
+    release.install({"external": EXTERNAL["external"] | {"hosts": hosts}})
     release.wait_for_log(FIRST, f"advertised as {hosts[0]}:30090")
     release.admin("topic create orders -p 6")
     with release.outside_client(NODE_PORT):

@@ -8,7 +8,9 @@ import pytest
 
 from certificates import Authority
 from harness import TIMEOUT, wait_until
+from harness.http_port import OK, basic, expect, request
 from tests.packaging.chart_release import AS_ADMIN, FIRST, NAME, NODE_PORT, ON_KUBERNETES
+from tests.packaging.containers import HTTP_PORT
 from tests.packaging.helm_chart import LOAD_BALANCER, NAMESPACE, SASL, TLS
 
 pytestmark = [pytest.mark.release, *ON_KUBERNETES]
@@ -64,6 +66,17 @@ def check_no_password_is_visible(release, pod):
         assert not any(password[:4] in text for password in PASSWORDS.values()), f"{pod} shows a password"
 
 
+def check_names_need_credentials(release, authority):
+    tls = ssl.create_default_context(cafile=authority.certificate)
+    tls.check_hostname = False
+    for pod in (FIRST, CONTROLLER):
+        address = f"{release.address(pod)}:{HTTP_PORT}"
+        anonymous = request(address, "/metrics", source="")
+        assert anonymous.status == OK and "orders" not in anonymous.body
+        scraped = request(address, "/metrics", headers=basic("admin", PASSWORDS["admin"]), tls=tls, source="")
+        expect(scraped, OK, "orders" if pod == FIRST else "kafka_controller_")
+
+
 def allow_orders(release, principal):
     release.admin(f"acl add {principal} read,write topic orders")
     release.admin(f"acl add {principal} read group billing")
@@ -92,6 +105,7 @@ def test_a_secured_cluster_serves_a_client_through_a_renewal_restarts_a_lost_vol
         assert "WARN millrace::config" not in release.log(pod), f"{pod} warns about its settings"
     release.admin("topic create orders -p 10")
     check_access_is_restricted(release)
+    check_names_need_credentials(release, private)
     allow_orders(release, "User:shop")
     client = {
         "bootstrap.servers": "lb-0.example.test:9094",

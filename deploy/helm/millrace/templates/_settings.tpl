@@ -68,6 +68,8 @@ share.coordinator.state.topic.min.isr: 1
 {{- if $values.tls.enabled }}
 {{- /* A renewed certificate may lack the name of a broker that was removed. */}}
 ssl.allow.san.changes: true
+{{- /* Probes and hooks go on using plain HTTP on the same port. */}}
+millrace.http.tls: true
 {{- if not $values.sasl.enabled }}
 {{- range $nodeListeners }}
 listener.name.{{ lower . }}.ssl.client.auth: required

@@ -61,6 +61,9 @@
 {{- else if .external.sourceRanges -}}
 {{- fail "external.sourceRanges needs external.type=LoadBalancer" -}}
 {{- end -}}
+{{- if not (or .sasl.enabled (eq .tls.clientAuth "required") .external.allowUnauthenticated) -}}
+{{- fail "external.enabled needs authentication, or anyone who reaches it can read, write and delete all data: set sasl.enabled or tls.clientAuth=required, or external.allowUnauthenticated=true if a firewall admits only trusted hosts" -}}
+{{- end -}}
 {{- end -}}
 
 {{- if and .serviceMonitor.rules (not .serviceMonitor.enabled) -}}
@@ -68,6 +71,15 @@
 {{- end -}}
 {{- if and .serviceMonitor.rules (not (fromYaml .serviceMonitor.rules).groups) -}}
 {{- fail "serviceMonitor.rules is not the text of a Prometheus rule file: use --set-file" -}}
+{{- end -}}
+{{- if and .serviceMonitor.enabled (ne (eq .tls.clientAuth "required") (not (empty .serviceMonitor.tlsSecretName))) -}}
+{{- fail "Prometheus needs a client certificate in serviceMonitor.tlsSecretName if, and only if, tls.clientAuth=required" -}}
+{{- end -}}
+{{- if and .serviceMonitor.secretName (not .sasl.enabled) -}}
+{{- fail "serviceMonitor.secretName needs sasl.enabled=true" -}}
+{{- end -}}
+{{- if and .serviceMonitor.secretName (not .tls.enabled) (ne (get .config "millrace.console.allow.plaintext" | toString) "true") -}}
+{{- fail "serviceMonitor.secretName needs tls.enabled=true, or Prometheus would send its password in clear text; if the network encrypts it, set millrace.console.allow.plaintext=true in config" -}}
 {{- end -}}
 {{- if hasKey .podLabels "app" -}}
 {{- fail "podLabels cannot set app, by which the chart selects its pods" -}}
@@ -92,7 +104,7 @@
   "log.dirs" "a pod has one volume"
   "metadata.log.dir" "a pod has one volume"
   "millrace.http.listener" "the probes use port 9644"
-  "millrace.http.tls" "the probes use plain HTTP" -}}
+  "millrace.http.tls" "use tls.enabled" -}}
 {{- range $path, $config := dict "config" .config "brokers.config" .brokers.config "controllers.config" .controllers.config -}}
 {{- range $setting, $value := $config -}}
 {{- with get $managed $setting -}}
