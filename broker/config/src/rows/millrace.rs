@@ -95,7 +95,7 @@ List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,
 String "millrace.http.listener" = "127.0.0.1:9644", ANY, ReadOnly, HONOURED,
     "Address of metrics, health checks and the console: host:port, :port for every interface, or off.";
 Bool "millrace.http.tls" = "false", ANY, ReadOnly, HONOURED,
-    "Serve metrics, health checks and the console over HTTPS, with the certificate of the console's listener.";
+    "Also serve HTTPS on the HTTP port, with the certificate of the console's listener. Other hosts need it to authenticate.";
 String "millrace.console" = "read", Range::OneOf(&["off", "read", "write"]), ReadOnly, HONOURED,
     "Access level of the web console; the ACLs of its user still apply.";
 String "millrace.console.listener" = null, ANY, ReadOnly, HONOURED,
@@ -103,7 +103,7 @@ String "millrace.console.listener" = null, ANY, ReadOnly, HONOURED,
 List "millrace.console.hosts" = "", ANY, ReadOnly, HONOURED,
     "Host names under which browsers may reach the console, in addition to localhost, IP addresses and the advertised names.";
 Bool "millrace.console.allow.plaintext" = "false", ANY, ReadOnly, HONOURED,
-    "Serve the console to other hosts over plain HTTP although its listener uses TLS; for a proxy that terminates TLS.";
+    "Accept credentials from other hosts over plain HTTP, and serve them the console although its listener uses TLS; for a proxy that terminates TLS.";
 List "millrace.console.schema.registry.url" = "", ANY, ReadOnly, HONOURED,
     "URLs of the schema registry with which the console decodes Avro, Protobuf and JSON Schema; they are tried in order.";
 Password "millrace.console.schema.registry.basic.auth.user.info" = null, ANY, ReadOnly, HONOURED,
