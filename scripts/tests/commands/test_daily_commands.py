@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import re
+import signal
 import struct
 import subprocess
 import termios
@@ -167,6 +168,29 @@ def test_a_group_consumer_of_a_pattern_commits_the_other_topics_after_a_deletion
     assert consumer.returncode == 0 and output.endswith(b"test-b-0-0\n")
     assert b'Topic "test-a" has been deleted' in errors
     assert shell.column("group describe readers", "committed") == [1]
+
+
+@pytest.mark.parametrize("selection", ["--regex 't.*'", "t"])
+def test_a_consumer_does_not_continue_at_its_old_offset_in_a_topic_that_was_created_again(cluster, selection):
+    """A pattern reads the new topic. A name fails, as after any deletion."""
+    shell = start(cluster)
+    shell.create("t")
+    shell.run("produce t", "old\n" * 5)
+    command = shell.command(f"consume {selection} -n 7")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=shell.environment) as consumer:
+        try:
+            assert read(consumer.stdout.fileno()).startswith(b"old")
+            consumer.send_signal(signal.SIGSTOP)
+            shell.run("topic delete t")
+            fill(shell, "t", [2])
+            consumer.send_signal(signal.SIGCONT)
+            output, errors = consumer.communicate(timeout=TIMEOUT)
+        finally:
+            consumer.kill()
+    if selection == "t":
+        assert consumer.returncode == 1 and b"was deleted and created again" in errors
+    else:
+        assert consumer.returncode == 0 and output.endswith(b"t-0-0\nt-0-1\n")
 
 
 def test_a_quota_for_a_principal_instead_of_a_user_is_refused(cluster):

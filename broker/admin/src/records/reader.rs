@@ -1,5 +1,6 @@
 //! Reads partitions from their leaders. Shell.
 
+use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
@@ -13,9 +14,10 @@ use protocol::records::{
     BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, TimestampType,
     check_crc, records_of,
 };
+use protocol::types::Uuid;
 use serde_json::{Value, json};
 
-use crate::cluster::error::check;
+use crate::cluster::error::{UnknownTopic, check};
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position, READ_COMMITTED, READ_UNCOMMITTED};
 use crate::cluster::{Cluster, TopicPartition, by_topic};
@@ -87,6 +89,8 @@ pub struct Reader {
     pub open_transactions: Offsets,
     /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
     had_records: bool,
+    /// The topics in which the positions are valid.
+    topic_ids: BTreeMap<String, Uuid>,
 }
 
 impl Reader {
@@ -100,6 +104,7 @@ impl Reader {
             marks_uncommitted: false,
             open_transactions: Offsets::new(),
             had_records: true,
+            topic_ids: BTreeMap::new(),
         }
     }
 
@@ -109,6 +114,12 @@ impl Reader {
         positions.filter(|(partition, position)| {
             self.ends.get(partition).is_none_or(|end| *position < end)
         })
+    }
+
+    pub fn forget_topic(&mut self, name: &str) {
+        self.positions.retain(|(topic, _), _| topic != name);
+        self.ends.retain(|(topic, _), _| topic != name);
+        self.topic_ids.remove(name);
     }
 
     /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
@@ -149,6 +160,7 @@ impl Reader {
                     .retrying(|cluster| self.fetch(cluster, Some(&open), READ_UNCOMMITTED, 0))?,
             );
         }
+        cluster.retrying(|cluster| self.check_topic_ids(cluster, &found))?;
         for (topic_partition, data) in found {
             let Some(position) = self.positions.get(&topic_partition) else {
                 continue;
@@ -179,6 +191,21 @@ impl Reader {
             }
         }
         Ok(true)
+    }
+
+    /// Fails for a topic that was created again, in which the positions would skip records.
+    fn check_topic_ids(&mut self, cluster: &mut Cluster, found: &[Fetched]) -> Result<()> {
+        if found.iter().any(|(_, data)| data.error_code != 0) {
+            cluster.forget_leaders_and_coordinators();
+        }
+        for ((name, _), _) in found {
+            let id = cluster.topic(name)?.topic_id;
+            if *self.topic_ids.entry(name.clone()).or_insert(id) != id {
+                let cause = format!("topic {name:?} was deleted and created again");
+                return Err(UnknownTopic(name.clone())).context(cause);
+            }
+        }
+        Ok(())
     }
 
     /// The last stable offset of each partition whose next record is not below it.

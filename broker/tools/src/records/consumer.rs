@@ -178,12 +178,8 @@ impl Consumer {
         };
         let UnknownTopic(deleted) = error.downcast()?;
         errln!("Topic {deleted:?} has been deleted");
-        let remains = |(topic, _): &TopicPartition| *topic != deleted;
-        self.reader
-            .positions
-            .retain(|partition, _| remains(partition));
-        self.reader.ends.retain(|partition, _| remains(partition));
-        self.offline.retain(remains);
+        self.reader.forget_topic(&deleted);
+        self.offline.retain(|(topic, _)| *topic != deleted);
         Ok(())
     }
 
