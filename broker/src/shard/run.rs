@@ -371,12 +371,10 @@ async fn report_progress(shard: Rc<Shard>) {
 async fn watch_space(shard: Rc<Shard>) {
     loop {
         disks::check_all(&shard);
-        if shard
-            .disks
-            .stores()
-            .any(|store| store.take_log_at_producers_max())
-        {
-            shard.reached_limits.report("millrace.producers.max");
+        for store in shard.disks.stores() {
+            if let Some(setting) = store.take_reached_producer_limit() {
+                shard.reached_limits.report(setting);
+            }
         }
         runtime::tasks::sleep(SPACE_INTERVAL).await;
     }

@@ -105,6 +105,7 @@ def test_a_topic_that_fills_the_state_is_refused_and_evicts_nobody(cluster, shar
     assert pay(1)["base_offset"] == 0, "the retry is a duplicate"
     assert set().union(*errors) == errors[-1] == {NOT_ENOUGH_REPLICAS}
     assert node.log_lines("refusing new producers.*events")
+    node.wait_for_log("millrace.memory.bytes is reached")
     assert node.metric("millrace_shard_refused_producer_batches_total") > 0
     for new_payer, clean in [(2, False), (3, True)]:
         assert pay(new_payer)["base_offset"] == new_payer - 1

@@ -35,7 +35,7 @@ pub(crate) struct ProducerLimit {
     evicted_idle: Tally,
     evicted_copies: Tally,
     refused_batches: Tally,
-    has_log_at_max: Cell<bool>,
+    reached_setting: Cell<Option<&'static str>>,
     large_loads: Arc<Semaphore>,
 }
 
@@ -70,15 +70,15 @@ impl Default for ProducerLimit {
             evicted_idle: Tally::default(),
             evicted_copies: Tally::default(),
             refused_batches: Tally::default(),
-            has_log_at_max: Cell::default(),
+            reached_setting: Cell::default(),
             large_loads: Arc::new(Semaphore::new(LARGE_LOADS_MAX)),
         }
     }
 }
 
 impl ProducerLimit {
-    pub(crate) fn note_log_at_producers_max(&self) {
-        self.has_log_at_max.set(true);
+    pub(crate) fn note_reached(&self, setting: &'static str) {
+        self.reached_setting.set(Some(setting));
     }
 
     /// Waits until a log with a snapshot of this size may be loaded.
@@ -114,9 +114,9 @@ impl Store {
         self.producer_limit.refused_batches.count.get()
     }
 
-    /// Whether a log that is at its own limit of producers has had a new one since the last call.
-    pub fn take_log_at_producers_max(&self) -> bool {
-        self.producer_limit.has_log_at_max.take()
+    /// The setting whose limit a new producer has reached since the last call.
+    pub fn take_reached_producer_limit(&self) -> Option<&'static str> {
+        self.producer_limit.reached_setting.take()
     }
 
     /// The limit, in producers.
@@ -150,9 +150,10 @@ impl Store {
     }
 
     /// Records that the limit which follows from `setting` has refused a new producer's batch.
-    pub(crate) fn refuse_producer(&self, id: &LogId, batch: &BatchHeader, setting: &str) {
+    pub(crate) fn refuse_producer(&self, id: &LogId, batch: &BatchHeader, setting: &'static str) {
         let (limit, sender) = (&self.producer_limit, Sender::new(id.partition_id(), batch));
         (limit.refused.borrow_mut()).refuse(sender, batch.base_sequence);
+        limit.note_reached(setting);
         if limit.refused_batches.add(1) {
             tracing::warn!(
                 shard = self.options.shard,

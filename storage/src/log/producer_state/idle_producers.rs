@@ -14,6 +14,9 @@ use crate::log::producer_state::producers::{Expiry, Producers};
 
 /// The batches that were in flight behind a refused one arrive much sooner.
 const REFUSAL_SECONDS: i64 = 60;
+/// The settings from which the limits follow.
+const LOG_LIMIT: &str = "millrace.producers.max";
+const STORE_LIMIT: &str = "millrace.memory.bytes";
 
 /// The clock by which producers age.
 #[inline]
@@ -55,9 +58,9 @@ impl Log {
     #[cold]
     pub(in crate::log) fn admit_producer(&self, batch: &BatchHeader) -> bool {
         let setting = if self.trim_producers(1) {
-            (!self.store.admits_producer_of(&self.id)).then_some("millrace.memory.bytes")
+            (!self.store.admits_producer_of(&self.id)).then_some(STORE_LIMIT)
         } else {
-            Some("millrace.producers.max")
+            Some(LOG_LIMIT)
         };
         if let Some(setting) = setting {
             self.producers_mut().refused_second = Some(current_second());
@@ -81,7 +84,7 @@ impl Log {
         if surplus == 0 {
             return true;
         }
-        self.store.producer_limit.note_log_at_producers_max();
+        self.store.producer_limit.note_reached(LOG_LIMIT);
         let count = surplus.max(producers_max / EVICTED_ONE_IN);
         if let Some(newest) = newest_to_evict(self.idle_producers(), count) {
             self.producers_mut().evict_through(newest);
