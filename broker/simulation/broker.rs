@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::Settings;
+use runtime::clock;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
@@ -23,11 +24,14 @@ use super::settings::{self, Tuning};
 use super::shards::{Assembly, Shards};
 use super::watchdog::WatchdogThread;
 use super::world::{MachineId, World};
+use crate::replication::handover;
 use crate::shard::Shard;
 use crate::watchdog::BrokerCondition;
 
 /// How often a broker with several shards restarts with a different number of them.
 const RESIZED_PERMILLE: u64 = 200;
+/// For how long a shutdown waits until followers have the acknowledged records.
+const SHUTDOWN_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The parts of the simulation that all brokers share.
 #[derive(Clone, Debug)]
@@ -125,7 +129,20 @@ impl Broker {
 
     /// Starts a controlled shutdown.
     pub(crate) fn shut_down(&self) {
-        self.observer.shut_down();
+        let Some(shards) = self.shards().filter(|_| self.observer.is_serving()) else {
+            return;
+        };
+        let shard = Rc::clone(shards.iter().next().unwrap());
+        let (env, observer) = (self.env.clone(), Rc::clone(&self.observer));
+        let shutting_down = async move {
+            let deadline = clock::monotonic() + SHUTDOWN_WAIT_MAX;
+            handover::prepare_shutdown(&shard, SHUTDOWN_WAIT_MAX).await;
+            if clock::monotonic() >= deadline {
+                env.checker.leader_acks.excuse(shard.settings.node_id);
+            }
+            observer.shut_down();
+        };
+        tasks::spawn(shutting_down).detach();
     }
 
     /// Drops the shards of a process that has ended. The weak references let the caller check for leaks.

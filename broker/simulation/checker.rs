@@ -16,6 +16,7 @@ use super::clients::values::{Key, Source, Value};
 use super::corruption::CorruptReplica;
 use super::electable::ElectableReplicas;
 use super::group_offsets::GroupOffsets;
+use super::leader_acks::LeaderAcks;
 use super::refusals::Refusals;
 use super::world::{MachineId, World};
 
@@ -69,6 +70,7 @@ pub(crate) struct Checker {
     /// The partitions that may lose committed records, by retention or since an unclean election.
     lossy: RefCell<BTreeSet<PartitionId>>,
     pub(crate) refusals: Refusals,
+    pub(crate) leader_acks: LeaderAcks,
     pub(crate) group_offsets: GroupOffsets,
     pub(crate) corrupt_replica: OnceCell<CorruptReplica>,
 }
@@ -96,6 +98,7 @@ impl Checker {
             transformed: RefCell::default(),
             lossy: RefCell::default(),
             refusals: Refusals::default(),
+            leader_acks: LeaderAcks::default(),
             group_offsets: GroupOffsets::default(),
             corrupt_replica: OnceCell::new(),
         })
@@ -404,6 +407,22 @@ impl Checker {
                     self.report_loss(*id, "AcknowledgedSurvives", detail);
                     break;
                 }
+            }
+            let epoch_at = |offset| {
+                let (_, batch) = history.committed.range(..=offset).next_back()?;
+                (offset < batch.next_offset).then_some(batch.leader_epoch)
+            };
+            let mut protected = self.leader_acks.must_survive(*id, epoch_at).into_iter();
+            let lost = protected.find(|record| {
+                record.offset >= history.deleted_before
+                    && history.read.get(&record.offset) != Some(&record.value)
+            });
+            if let Some(lost) = lost {
+                self.report_loss(
+                    *id,
+                    "HandoverLosesNothing",
+                    format!("{id:?}: {lost:?} is gone"),
+                );
             }
         }
     }

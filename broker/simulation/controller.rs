@@ -23,7 +23,7 @@ use super::elections;
 use super::plan::{EXPIRING, is_lossy};
 use super::random::Random;
 use super::world::{MachineId, World};
-use super::{settings, sick_standby};
+use super::{leader_acks, settings, sick_standby};
 
 /// The machines of the controllers.
 pub(crate) const CONTROLLERS: [MachineId; 3] = [201, 202, 203];
@@ -170,12 +170,17 @@ impl Controller {
             return self.world.send(to, from, Box::new(move || reply(None)));
         }
         let is_for_sickness = matches!(request, ControlRequest::AssignReplicasToDirs(request, _) if request.keeps_min_isr);
-        let before = is_for_sickness.then(|| self.proposed_image());
+        let before = self.proposed_image();
         let (records, response) =
             self.decide(|image, context, random| request.decide(image, context, random));
+        let requester = leader_acks::requester(request).filter(|_| !records.is_empty());
         self.propose(records, from, Some((reply, response)));
-        if let Some(before) = before {
+        if is_for_sickness {
             sick_standby::check(&self.world, &before, &self.proposed_image());
+        }
+        if let Some(broker) = requester {
+            let leader_acks = &self.checker.leader_acks;
+            leader_acks.requested(broker, &before, &self.proposed_image());
         }
         self.run_periodic_tasks();
     }
@@ -280,6 +285,9 @@ impl Controller {
                 if elections::passes_over_complete_replica(&image, former, partition) {
                     self.world.report("CompleteReplicaLeads", detail());
                 }
+                if self.checker.leader_acks.committed(id, former, partition) {
+                    self.world.coverage.count("handovers");
+                }
                 if &*topic.name == EXPIRING
                     || (is_lossy(&topic.name) && elections::is_unclean(former, partition))
                 {
@@ -378,6 +386,7 @@ impl Controller {
             let records: Vec<_> = kept.flat_map(|proposal| proposal.records.clone()).collect();
             state.append(&records);
         }
+        self.checker.leader_acks.forget_requests();
         self.check(&before);
         for proposal in former.proposals.drain(..) {
             if let Some((reply, _)) = proposal.reply {

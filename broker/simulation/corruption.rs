@@ -163,6 +163,7 @@ impl Cluster<'_> {
             replica.broker
         );
         node.healing = Some(HealingAudit::default());
+        env.checker.leader_acks.excuse(replica.broker.into());
         env.checker.corrupt_replica.set(replica).unwrap();
         Some(())
     }

@@ -219,6 +219,9 @@ impl Cluster<'_> {
             DiskFault::AtReserve => "disks without free space for a copy",
             DiskFault::Hung => "disks hung",
         });
+        if matches!(fault, DiskFault::Failed | DiskFault::Hung) {
+            self.env.checker.leader_acks.excuse(broker.into());
+        }
         self.node(broker).machine.host.break_disk(directory, fault);
     }
 

@@ -3,6 +3,7 @@
 //! | name | it says |
 //! |---|---|
 //! | `AcknowledgedSurvives` | an acknowledged record is read at its offset in the end, unless a client asked for its deletion |
+//! | `HandoverLosesNothing` | a record that was acknowledged with `acks=1` is lost only if a fault stopped or corrupted its leader, a shutdown waited as long as it may, or the controller moved leadership unasked |
 //! | `CommittedIsEqual` | below the high watermarks all replicas have the same batches |
 //! | `CommittedIsNeverTruncated` | no replica of a topic that is not compacted truncates what was below its high watermark |
 //! | `HighWatermarkSurvives` | after a clean shutdown every replica starts with the high watermark that it had |

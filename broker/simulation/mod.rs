@@ -26,6 +26,7 @@ mod host;
 mod invariants;
 mod last_epochs;
 mod lasting_faults;
+mod leader_acks;
 mod liveness;
 mod machine;
 mod network;

@@ -197,9 +197,13 @@ impl Observer {
         self.changed.until(is_unfenced).await;
     }
 
+    pub(crate) fn is_serving(&self) -> bool {
+        self.phase.get() == Phase::Serving
+    }
+
     /// Requests a controlled shutdown.
     pub(crate) fn shut_down(&self) {
-        if self.phase.get() == Phase::Serving {
+        if self.is_serving() {
             self.phase.set(Phase::ShuttingDown);
             self.changed.notify();
         }
@@ -246,7 +250,9 @@ impl Observer {
                 port: PORT,
                 security_protocol: 0,
             }],
-            features: features::SUPPORTED.iter().map(feature).collect(),
+            features: (features::SUPPORTED.iter().map(feature))
+                .chain([controller::handover_feature()])
+                .collect(),
             rack: self.settings.rack.clone(),
             log_dirs: ids(&self.dirs, |_| true),
             previous_broker_epoch: self.identity.get().clean_shutdown.unwrap_or(NO_EPOCH),

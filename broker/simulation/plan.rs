@@ -311,7 +311,7 @@ impl Plan {
             seed,
             brokers,
             topics,
-            producers: random.between((1, 3)),
+            producers: random.choose(&[2, 3, 3]),
             consumers: random.between((1, 2)),
             transforms,
             moves: random.choose(&[0, 0, 2, 6]),

@@ -7,6 +7,7 @@ use super::clients::scripted::ScriptedRequest::{
 };
 use super::controller::CONTROLLERS;
 use super::corruption::{Corruption, CorruptionKind};
+use super::gray_faults::GrayFault;
 use super::host::{DiskFault, Stop};
 use super::network::NetworkLatency;
 use super::phases::Report;
@@ -71,6 +72,33 @@ fn assert_reaches(plan: &Plan, event: &str) {
     let report = run_without_violation(plan);
     let is_reached = report.coverage.contains_key(event);
     assert!(is_reached, "the run has no {event}: {report:?}");
+}
+
+/// Broker 1 alone has the last records when it is told to stop.
+#[test]
+fn a_shutdown_waits_for_acknowledged_records() {
+    let script = vec![
+        request(1_000, 1, Produce(2, Acks::All)),
+        Planned::during(1_100..1_900, delay(1, 2)),
+        request(1_110, 1, Produce(3, Acks::Leader)),
+        Planned::during(1_300..4_000, Fault::ControlledShutdown { broker: 1 }),
+    ];
+    assert_reaches(&plan_of(topic_on(&[1, 2]), script), "handovers");
+}
+
+/// No follower can fetch the last records, so broker 1 has to push them.
+#[test]
+fn an_unreachable_leader_sends_acknowledged_records() {
+    let firewall = Fault::Gray {
+        broker: 1,
+        fault: GrayFault::Firewall,
+    };
+    let script = vec![
+        request(1_000, 1, Produce(2, Acks::All)),
+        Planned::during(1_100..15_000, firewall),
+        request(1_200, 1, Produce(5, Acks::Leader)),
+    ];
+    assert_reaches(&plan_of(topic_on(&[1, 2, 3]), script), "handovers");
 }
 
 /// The replica on broker 2 is removed and comes back empty, while the response with offset 3 is delayed. The second

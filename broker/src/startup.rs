@@ -49,6 +49,7 @@ use crate::metrics::http;
 use crate::metrics::monitor::{BrokerState, Monitor};
 use crate::net::listener;
 use crate::net::socket_memory;
+use crate::replication::handover;
 use crate::shard::mailbox::Lanes;
 use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
@@ -59,7 +60,8 @@ use crate::{balancer, disks, tiering};
 /// The memory that recovery may keep pooled. It is freed before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
 
-/// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships.
+/// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships. Half of it is for
+/// replicating what it has acknowledged.
 const HANDOVER_FRACTION: f64 = 0.3;
 
 /// Runs the broker until it is shut down.
@@ -132,7 +134,10 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     }
     monitor.set_state(BrokerState::Stopping);
     if !fatal.is_raised() {
-        link.controlled_shutdown(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
+        let time = settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION);
+        let deadline = clock::monotonic() + time;
+        handover::block_until_prepared(&lanes, time / 2);
+        link.controlled_shutdown(deadline.saturating_sub(clock::monotonic()).max(time / 2));
     }
     drop(watchdog);
     link.stop(stop(&lanes, threads, &relaxed_topics));

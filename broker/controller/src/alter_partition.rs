@@ -118,6 +118,7 @@ impl AlterPartitionHandler<'_> {
         change.recovery_state = requested.leader_recovery_state;
         let is_same = isr.len() == partition.isr.len()
             && isr.iter().all(|replica| partition.isr.contains(replica));
+        change.is_handover = is_same;
         if !is_same {
             change.isr = isr;
         }
@@ -127,7 +128,7 @@ impl AlterPartitionHandler<'_> {
             merge_partition_change(&mut partition, &record);
             self.records.push(record.into());
         }
-        // The change completed a reassignment that removes the current leader.
+        // The leader is in maintenance, or the change completed a reassignment that removes it.
         if partition.leader != previous_leader {
             return Err(ErrorCode::NewLeaderElected);
         }

@@ -10,6 +10,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::elect_leaders_response::PartitionResult;
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, ReplicaElectionResult};
 
+use crate::leadership::supports_handover;
 use crate::partition_change::Election;
 use crate::replication_rules::{ReplicationRules, brokers_in_maintenance};
 use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome};
@@ -155,7 +156,7 @@ pub(crate) fn balance_leaders(
     })
 }
 
-/// Elects another leader for at most `limit` partitions that a broker in maintenance leads.
+/// Elects another leader for at most `limit` partitions that a broker in maintenance leads, unless it hands over by itself.
 pub(crate) fn drain_leaders(
     image: &ClusterImage,
     settings: &ControllerSettings,
@@ -167,6 +168,7 @@ pub(crate) fn drain_leaders(
     }
     elect_where(image, settings, limit, Election::Clean, |partition| {
         in_maintenance.contains(&partition.leader)
+            && !supports_handover(image, partition.leader)
             && partition.isr.iter().any(|id| !in_maintenance.contains(id))
     })
 }

@@ -8,9 +8,14 @@
 
 use metadata::image::directories::{corrupt_id, standby_id};
 use metadata::image::{ClusterImage, PartitionImage};
+use protocol::messages::broker_registration_request::Feature;
 use protocol::types::Uuid;
 
 use crate::replication_rules::brokers_in_maintenance;
+
+/// The feature that a broker registers if it hands over its leaderships without loss: in maintenance it asks for each
+/// successor itself, and it accepts records that a leader pushes. It has only level 0, which every controller accepts.
+const HANDOVER: &str = "millrace.handover";
 
 /// A single in-sync replica has no redundancy, whatever `min.insync.replicas` allows.
 const ISR_SIZE_MIN: usize = 2;
@@ -69,6 +74,31 @@ pub fn is_corrupt(image: &ClusterImage, partition: &PartitionImage, broker: i32)
     recorded_preference(image, partition, broker) == Some(Preference::Corrupt)
 }
 
+#[must_use]
+pub fn is_in_maintenance(image: &ClusterImage, broker: i32) -> bool {
+    brokers_in_maintenance(image).contains(&broker)
+}
+
+#[must_use]
+pub fn handover_feature() -> Feature {
+    Feature {
+        name: HANDOVER.to_owned(),
+        min_supported_version: 0,
+        max_supported_version: 0,
+    }
+}
+
+/// False for a broker of Apache Kafka.
+#[must_use]
+pub fn supports_handover(image: &ClusterImage, broker: i32) -> bool {
+    let mut features = image
+        .brokers
+        .get(&broker)
+        .into_iter()
+        .flat_map(|found| &found.features);
+    features.any(|feature| feature.name == HANDOVER)
+}
+
 /// The preference by the replica's directory id alone.
 fn recorded_preference(
     image: &ClusterImage,
@@ -101,6 +131,12 @@ pub fn intact_successor(
     broker: i32,
 ) -> Option<i32> {
     successor(image, partition, broker).filter(|id| !is_corrupt(image, partition, *id))
+}
+
+/// Whether the controller would elect another replica instead of `broker`, which is in maintenance.
+#[must_use]
+pub fn has_ready_successor(image: &ClusterImage, partition: &PartitionImage, broker: i32) -> bool {
+    intact_successor(image, partition, broker).is_some_and(|id| !is_in_maintenance(image, id))
 }
 
 /// Whether the ISR has enough members that accept writes without the replica of `broker`.

@@ -8,7 +8,7 @@ use metadata::image::{NO_LEADER, PartitionImage};
 use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::types::Uuid;
 
-use crate::leadership::{Preference, best};
+use crate::leadership::{Preference, best, supports_handover};
 use crate::replication_rules::ReplicationRules;
 
 pub(crate) const RECOVERED: i8 = 0;
@@ -49,6 +49,8 @@ pub(crate) struct PartitionChange<'a> {
     pub(crate) unclean_shutdown: Option<i32>,
     /// Bumps the leader epoch even if the leader does not change.
     pub(crate) new_epoch: bool,
+    /// The leader has asked for a successor.
+    pub(crate) is_handover: bool,
 }
 
 impl<'a> PartitionChange<'a> {
@@ -72,6 +74,7 @@ impl<'a> PartitionChange<'a> {
             moved: None,
             unclean_shutdown: None,
             new_epoch: false,
+            is_handover: false,
         }
     }
 
@@ -223,7 +226,13 @@ impl<'a> PartitionChange<'a> {
     }
 
     fn preference(&self, replica: i32) -> Option<Preference> {
-        self.rules.preference(replica, self.directory(replica))
+        let preference = self.rules.preference(replica, self.directory(replica))?;
+        // Only the leader knows when its followers have all that it has acknowledged.
+        let stays = preference == Preference::InMaintenance
+            && replica == self.before.leader
+            && !self.is_handover
+            && supports_handover(self.rules.image, replica);
+        Some(if stays { Preference::Ready } else { preference })
     }
 
     fn set_replica_states(&mut self, record: &mut PartitionChangeRecord) {

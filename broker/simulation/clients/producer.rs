@@ -13,6 +13,7 @@ use runtime::clock;
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_BACKOFF, table};
+use crate::simulation::leader_acks::LeaderAck;
 use crate::simulation::plan::is_compacted;
 
 /// What `acks` promises.
@@ -96,6 +97,30 @@ impl Client {
         Some(response.base_offset)
     }
 
+    /// Records a successful write with `acks=1`. `epoch` is the last in which its broker had led when it was sent.
+    pub(crate) fn record_leader_response(
+        &self,
+        id: PartitionId,
+        epoch: i32,
+        response: &PartitionProduceResponse,
+        values: &[Value],
+    ) {
+        let env = &self.context.env;
+        for (offset, &value) in (response.base_offset..).zip(values) {
+            env.world
+                .coverage
+                .count("records acknowledged by the leader");
+            env.checker.leader_acks.acknowledged(
+                id,
+                LeaderAck {
+                    offset,
+                    value,
+                    epoch,
+                },
+            );
+        }
+    }
+
     /// Sends one batch, and returns the leader's response for the partition.
     pub(crate) async fn produce(
         &self,
@@ -147,12 +172,14 @@ pub(crate) async fn run(client: Rc<Client>, acks: Acks) {
         };
         let values = client.next_values(client.draw((1, 4)));
         let records = batch(BatchOptions::default(), &values);
+        let leader_acks = &client.context.env.checker.leader_acks;
+        let epoch = leader_acks.last_epoch(id, leader.broker.into());
         let response = client.produce((id, &name, leader), acks, records).await;
         match response.filter(|response| response.error_code == ErrorCode::None.code()) {
             Some(response) if acks == Acks::All => {
                 client.record_response(id, &response, &values);
             }
-            Some(_) => {}
+            Some(response) => client.record_leader_response(id, epoch, &response, &values),
             None => client.refresh().await,
         }
     }

@@ -75,6 +75,8 @@ async fn produce(
         let values = client.next_values(1);
         let records = producer::batch(BatchOptions::default(), &values);
         let request = producer::request((id, topic), acks, records);
+        let leader_acks = &client.context.env.checker.leader_acks;
+        let epoch = leader_acks.last_epoch(id, broker.into());
         let response = client.call(broker, &request).await?;
         let partition = &response.responses[0].partition_responses[0];
         if partition.error_code != ErrorCode::None.code() {
@@ -82,6 +84,8 @@ async fn produce(
         }
         if acks == Acks::All {
             client.record_response(id, partition, &values);
+        } else {
+            client.record_leader_response(id, epoch, partition, &values);
         }
     }
     Some(ErrorCode::None.code())

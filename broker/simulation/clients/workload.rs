@@ -35,10 +35,10 @@ fn start_basic(context: &Rc<ClientContext>, plan: &Plan) {
         let name = &format!("producer-{number}");
         match number {
             0 => start(context, name, |client| producer::run(client, Acks::All)),
-            1 => start(context, name, |client| {
+            1 => start(context, name, |client| producer::run(client, Acks::Leader)),
+            _ => start(context, name, |client| {
                 idempotent::run(client, plan.workload.first_sequence)
             }),
-            _ => start(context, name, |client| producer::run(client, Acks::Leader)),
         }
     }
     for number in 0..plan.consumers {

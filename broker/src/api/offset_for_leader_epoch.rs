@@ -6,16 +6,19 @@ use std::rc::Rc;
 
 use metadata::acls::Operation::{ClusterAction, Describe};
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_for_leader_epoch_response::EpochEndOffset;
+use protocol::messages::offset_for_leader_epoch_request::Push;
+use protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, PushResult};
 use protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
     OffsetForLeaderTopicResult,
 };
 use protocol::partition_id::PartitionId;
+use protocol::types::Uuid;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::healing::INTACT_LOG_EPOCH;
 use crate::partition::Access;
+use crate::replication::push;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 use crate::watchdog::reachability;
@@ -62,6 +65,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             let state = reachability::test_listener(shard, request.replica_id).await;
             response.listener_state = state as i8;
         }
+        if request.push.topic_id != Uuid::ZERO {
+            response.push_result = receive(shard, request.replica_id, request.push).await;
+        }
     }
     let lookup = move |owner, id, requested| lookup(owner, id, requested, access);
     let found = query_owners(shard, queries, lookup).await;
@@ -70,6 +76,16 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         *result = partition_result(result.partition, found);
     }
     Ok(call.respond(&response))
+}
+
+async fn receive(shard: &Rc<Shard>, leader: i32, push: Push) -> PushResult {
+    let query = (PartitionId::new(push.topic_id, push.partition), push);
+    let receive = move |owner, id, push| push::receive(owner, id, leader, push);
+    let result = query_owners(shard, vec![query], receive).await.remove(0);
+    result.unwrap_or_else(|error| PushResult {
+        error_code: error.code(),
+        ..Default::default()
+    })
 }
 
 /// Looks up the end offset of the epoch. Runs on the owning shard.

@@ -40,6 +40,7 @@ use storage::log::producer_state::transactions::Marker;
 use self::load::LoadError;
 use self::running::Running;
 use crate::partition::Partition;
+use crate::replication::lost_records;
 use crate::shard::Shard;
 use crate::shard::image::ShardImage;
 use crate::shard::owners::by_owner;
@@ -274,7 +275,12 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
         return Loaded::NotLeader;
     };
     let id = PartitionId::new(topic_id, index);
-    let loaded = match shard.partition(id).await {
+    let mut opened = shard.partition(id).await;
+    if lost_records::is_copying(shard, id) {
+        lost_records::until_copied(shard, id).await;
+        opened = shard.partition(id).await;
+    }
+    let loaded = match opened {
         Ok(partition) => load_log::<M>(shard, index, partition).await,
         Err(ErrorCode::NotLeaderOrFollower) => Ok(None),
         Err(error) => Err(LoadError::Read(error)),

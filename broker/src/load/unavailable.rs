@@ -102,8 +102,8 @@ pub(crate) fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage)
             "some of their records are corrupt. Start the other replicas, or see `millrace log repair`",
         ),
         (
-            lost_records::is_pending(shard, id),
-            "after a crash it waits for the records of the other replicas. Start their brokers and restore any damaged files, or accept a loss with unclean.leader.election.enable=true",
+            lost_records::is_copying(shard, id),
+            "after its start it waits for the records of the other replicas. Start their brokers and restore any damaged files, or accept a loss with unclean.leader.election.enable=true",
         ),
         (
             // A share group reports its stall under the partition that it consumes, which other clients can use.

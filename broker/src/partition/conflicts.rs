@@ -9,7 +9,7 @@ pub(crate) enum ReplicaActivity {
     ShardMove,
     /// It has a fault, a corrupt segment or a former directory.
     Healing,
-    /// It may have lost records of a relaxed topic in a crash.
+    /// It may have lost records while its broker was down.
     Recovery,
     /// Its high watermark checkpoint does not reflect a truncation yet.
     Truncation,

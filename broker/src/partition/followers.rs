@@ -39,6 +39,8 @@ struct Follower {
     proposed_epoch: i64,
     /// Its log end offset; unknown until it fetches from this leader.
     end_offset: Option<i64>,
+    /// Its log end offset by its last fetch, or by a later push.
+    received: i64,
     /// Its log start offset; -1 until it reports one.
     start_offset: i64,
     /// The time of its last fetch. `leader_end` is the leader's log end offset at that time.
@@ -59,6 +61,7 @@ impl Follower {
             broker_epoch: -1,
             proposed_epoch: -1,
             end_offset: None,
+            received: 0,
             start_offset: -1,
             fetched_at: Duration::ZERO,
             leader_end: 0,
@@ -249,6 +252,10 @@ impl Followers {
             .min()
     }
 
+    pub(crate) fn silence_of(&self, id: i32, now: Duration) -> Option<Duration> {
+        Some(self.followers.get(&id)?.silence(now))
+    }
+
     /// The log end offset of a follower, if it has fetched.
     pub(crate) fn end_offset_of(&self, id: i32) -> Option<i64> {
         self.followers.get(&id)?.end_offset
@@ -281,12 +288,30 @@ impl Followers {
         *follower = Follower {
             broker_epoch: fetch.broker_epoch,
             end_offset: Some(offset),
+            received: offset,
             start_offset: fetch.log_start_offset,
             fetched_at: at.now,
             leader_end: at.log_end,
             ..*follower
         };
         has_deleted
+    }
+
+    /// Records that a follower has every record before `offset`, although it has not fetched them.
+    pub(crate) fn pushed(&mut self, id: i32, offset: i64) {
+        if let Some(follower) = self.followers.get_mut(&id) {
+            follower.received = offset;
+        }
+    }
+
+    /// The followers that could be elected, each with its log end offset. `is_eligible` adds some outside the ISR.
+    pub(crate) fn successors(
+        &self,
+        is_eligible: impl Fn(i32) -> bool,
+    ) -> impl Iterator<Item = (i32, i64)> {
+        let all = self.followers.iter();
+        all.map(|(id, follower)| (*id, follower.received))
+            .filter(move |(id, _)| self.is_in_maximal_isr(*id) || is_eligible(*id))
     }
 
     /// Records that a follower still fetched at `offset`, the log end offset, at the time `at`. Its session does not

@@ -6,6 +6,7 @@ pub(crate) mod activities;
 pub(crate) mod config;
 mod conflicts;
 pub(crate) mod followers;
+mod handover;
 mod known_open;
 mod leader_period;
 mod pending;

@@ -15,6 +15,8 @@ use super::Partition;
 pub(crate) enum Until {
     /// They are durable on this broker.
     Durable,
+    /// Like `Durable`, and like `Committed` while the leader hands over.
+    Leader(Duration),
     /// They are durable here and on every member of the ISR, within this timeout.
     Committed(Duration),
 }
@@ -33,6 +35,7 @@ struct PendingAppend {
     end: i64,
     /// Another leader may have different records at these offsets.
     leader_epoch: i32,
+    needs_commit: bool,
 }
 
 impl PendingAppends {
@@ -56,9 +59,15 @@ impl PendingAppends {
         if self.replicating_since.is_none() && partition.has_followers() {
             self.replicating_since = Some(clock::monotonic());
         }
+        let end = appended.last_offset + 1;
         self.appends.push(PendingAppend {
             key,
-            end: appended.last_offset + 1,
+            end,
+            needs_commit: match self.until {
+                Until::Durable => false,
+                Until::Leader(_) => !partition.acknowledges_alone(end),
+                Until::Committed(_) => true,
+            },
             leader_epoch: partition.leader_epoch(),
             partition,
         });
@@ -66,14 +75,13 @@ impl PendingAppends {
 
     /// Waits until every append meets the condition, or has been passed to `fail`.
     pub(crate) async fn wait_for_all(&self, mut fail: impl FnMut(usize, ErrorCode)) {
-        let needs_commit = self.until != Until::Durable;
         for append in &self.appends {
-            if append.is_acknowledged(needs_commit) {
+            if append.is_acknowledged() {
                 continue;
             }
             let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
             let waited = match self.until {
-                Until::Committed(timeout) => {
+                Until::Leader(timeout) | Until::Committed(timeout) if append.needs_commit => {
                     let elapsed = self.replicating_since.map_or(Duration::ZERO, |since| {
                         clock::latest().saturating_sub(since)
                     });
@@ -81,7 +89,7 @@ impl PendingAppends {
                         .committed(end, epoch, timeout.saturating_sub(elapsed))
                         .await
                 }
-                Until::Durable => {
+                Until::Durable | Until::Leader(_) | Until::Committed(_) => {
                     partition
                         .wait_for_watermark(partition.log.durable(), end, epoch)
                         .await
@@ -89,7 +97,7 @@ impl PendingAppends {
             };
             match waited {
                 Ok(()) => assert!(
-                    append.is_acknowledged(needs_commit),
+                    append.is_acknowledged(),
                     "a wait succeeds only with an acknowledgement"
                 ),
                 Err(error) => fail(append.key, error),
@@ -99,9 +107,9 @@ impl PendingAppends {
 }
 
 impl PendingAppend {
-    fn is_acknowledged(&self, needs_commit: bool) -> bool {
+    fn is_acknowledged(&self) -> bool {
         let partition = &self.partition;
-        let watermark = if needs_commit {
+        let watermark = if self.needs_commit {
             partition.high_watermark()
         } else {
             partition.log.durable()

@@ -15,6 +15,7 @@ use runtime::tasks::{self, Elapsed};
 use runtime::watermark::Watermark;
 
 use super::followers::{FollowerFetch, Followers, Isr, LeaderSnapshot};
+use super::handover::Handover;
 use super::leader_period::LeaderPeriod;
 use super::{Access, Partition, ReplicaState};
 
@@ -26,6 +27,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) struct ReplicaRole {
     leader_epoch: Cell<i32>,
     period: Cell<LeaderPeriod>,
+    handover: Cell<Handover>,
     /// According to the metadata.
     is_in_isr: Cell<bool>,
     /// Another shard has the replica now. The role stays as it was, so that what was committed here is acknowledged.
@@ -45,6 +47,7 @@ impl ReplicaRole {
         Self {
             leader_epoch: Cell::new(leader_epoch),
             period: Cell::new(LeaderPeriod::new(leader_epoch)),
+            handover: Cell::default(),
             is_in_isr: Cell::new(true),
             has_moved: Cell::new(false),
             followers: RefCell::default(),
@@ -66,6 +69,7 @@ impl ReplicaRole {
 #[derive(Debug)]
 pub(crate) struct Leadership {
     leader_epoch: i32,
+    handover: Handover,
     followers: Option<Box<Followers>>,
 }
 
@@ -142,6 +146,9 @@ impl Partition {
 
     fn become_leader(&self, assignment: &PartitionImage, node_id: i32, lag_max: Duration) {
         let is_new_epoch = !self.is_led_here() || self.leader_epoch() != assignment.leader_epoch;
+        if !self.is_led_here() {
+            self.role.handover.update(Handover::leading);
+        }
         let mut followers = self.role.followers.borrow_mut();
         if assignment.replicas.len() <= 1 {
             *followers = None;
@@ -181,7 +188,12 @@ impl Partition {
         if self.is_led_here() || self.role.leader_epoch.get() != leader_epoch {
             // from now on, the high watermark comes from the leader
             self.log.set_replicated(self.high_watermark().get());
-            *self.role.followers.borrow_mut() = None;
+            if let Some(followers) = self.role.followers.take() {
+                let settled_end = followers.epoch_start().max(self.high_watermark().get());
+                let handover = self.role.handover.get();
+                let following = handover.following(settled_end, self.log.end_offset());
+                self.role.handover.set(following);
+            }
             let period = self.role.period.get();
             let ended = period.following(self.high_watermark().get());
             self.begin_leader_epoch(leader_epoch, ended);
@@ -194,6 +206,7 @@ impl Partition {
         self.with_followers(|_, _| ()); // applies the idle fetches
         self.is_led_here().then(|| Leadership {
             leader_epoch: self.leader_epoch(),
+            handover: self.role.handover.get(),
             followers: self.role.followers.take(),
         })
     }
@@ -208,7 +221,61 @@ impl Partition {
         self.role.leader_epoch.set(leadership.leader_epoch);
         let period = LeaderPeriod::new(leadership.leader_epoch);
         self.role.period.set(period);
+        self.role.handover.set(leadership.handover);
         self.role.followers.replace(leadership.followers);
+    }
+
+    /// Whether the records before `end`, which were just appended with `acks=1`, are acknowledged before they are committed.
+    #[inline]
+    pub(super) fn acknowledges_alone(&self, end: i64) -> bool {
+        let handover = self.role.handover.get();
+        let is_alone = || {
+            let successor = self.with_followers(|all, _| all.successors(|_| false).next());
+            successor.flatten().is_none()
+        };
+        if handover.is_in_progress(clock::latest(), is_alone) {
+            return false;
+        }
+        self.role.handover.set(handover.acknowledging(end));
+        true
+    }
+
+    /// Treats `acks=1` like `acks=all` for at least `time` more, or until this leader becomes a follower. Returns for how
+    /// long it has done so.
+    pub(crate) fn extend_handover(&self, time: Duration) -> Duration {
+        let now = clock::monotonic();
+        let handover = self.role.handover.get().extended(now, time);
+        self.role.handover.set(handover);
+        handover.duration(now)
+    }
+
+    /// The offset that a follower needs to join the ISR of a leader that hands over.
+    pub(crate) fn offset_for_successor(&self) -> i64 {
+        let handover = self.role.handover.get();
+        if handover.is_in_progress(clock::latest(), || false) {
+            handover.acknowledged_end()
+        } else {
+            0
+        }
+    }
+
+    /// The possible successors that lack acknowledged records, each with their number; see [`Followers::successors`].
+    pub(crate) fn lacking_followers(&self, is_eligible: impl Fn(i32) -> bool) -> Vec<(i32, i64)> {
+        let end = self.role.handover.get().acknowledged_end();
+        let committed = self.high_watermark().get();
+        let lacking = self.with_followers(|followers, _| {
+            let successors = followers.successors(is_eligible);
+            let counts = successors.map(|(id, received)| (id, end - received.max(committed)));
+            counts.filter(|(_, records)| *records > 0).collect()
+        });
+        lacking.unwrap_or_default()
+    }
+
+    /// Notes a truncation, and returns how many of its records may have been acknowledged.
+    pub(crate) fn count_truncated(&self, from: i64, to: i64) -> i64 {
+        let handover = self.role.handover.get();
+        self.role.handover.set(handover.truncated());
+        handover.acknowledged_in(from, to)
     }
 
     /// Applies the ISR that this leader proposed and the controller committed.

@@ -19,8 +19,8 @@ use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerSt
 use protocol::partition_id::PartitionId;
 
 use crate::disks::healing;
-use crate::partition::followers::Isr;
-use crate::replication::leader;
+use crate::partition::followers::{Followers, Isr};
+use crate::replication::{leader, push};
 use crate::shard::Shard;
 use crate::shard::stalls::{StallDetail, StallKind};
 
@@ -32,6 +32,9 @@ const LAG_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// Those of an idle partition have exceeded the lag time as soon as a record arrives.
 const HANDOVER_TIME: Duration = Duration::from_secs(5);
 const LAG_CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
+/// The controller handles other requests between two of this size.
+const ELECTIONS_MAX: usize = 1_000;
+const ANY_BROKER_EPOCH: i64 = -1;
 
 /// The partitions with an ISR change to send to the controller.
 #[derive(Debug, Default)]
@@ -64,7 +67,7 @@ async fn send_all(shard: Rc<Shard>) {
         if queued.is_empty() {
             break;
         }
-        let request = request(&shard, &queued);
+        let request = request(&shard, &queued, proposed_members);
         let newest = AlterPartitionRequest::VERSIONS.max;
         let cause = match shard.send_to_controller(request, newest).await {
             Some(response) if response.error_code == ErrorCode::None.code() => {
@@ -82,8 +85,31 @@ async fn send_all(shard: Rc<Shard>) {
     changes.is_sending.set(false);
 }
 
-/// Builds the request from the ISRs that these partitions currently propose.
-fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionRequest {
+/// Asks the controller for other leaders, on behalf of a broker in maintenance. The request is an `AlterPartition` that
+/// changes nothing, so it is void once the ISR has changed. A later image shows the result.
+pub(super) async fn request_successors(shard: &Shard, ids: &[PartitionId]) {
+    let members = |followers: &Followers| {
+        let members = followers.isr().members.iter();
+        Some(members.map(|id| (*id, ANY_BROKER_EPOCH)).collect())
+    };
+    for chunk in ids.chunks(ELECTIONS_MAX) {
+        let request = request(shard, &chunk.iter().copied().collect(), members);
+        let newest = AlterPartitionRequest::VERSIONS.max;
+        shard.send_to_controller(request, newest).await;
+    }
+}
+
+fn proposed_members(followers: &Followers) -> Option<Vec<(i32, i64)>> {
+    let with_epoch = |id: &i32| (*id, followers.proposed_broker_epoch(*id));
+    Some(followers.proposed_isr()?.iter().map(with_epoch).collect())
+}
+
+/// `members_of` returns the ISR to request, with the broker epochs of the followers.
+fn request(
+    shard: &Shard,
+    queued: &BTreeSet<PartitionId>,
+    members_of: fn(&Followers) -> Option<Vec<(i32, i64)>>,
+) -> AlterPartitionRequest {
     let node_id = shard.settings.node_id;
     let own_epoch = shard.broker_epoch;
     let mut topics: Vec<TopicData> = Vec::new();
@@ -92,12 +118,13 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
             continue;
         };
         let proposal = partition.with_followers(|followers, _| {
-            let members = followers.proposed_isr()?.iter().map(|id| BrokerState {
-                broker_id: *id,
-                broker_epoch: if *id == node_id {
+            let members = members_of(followers)?.into_iter();
+            let members = members.map(|(broker_id, epoch)| BrokerState {
+                broker_id,
+                broker_epoch: if broker_id == node_id {
                     own_epoch
                 } else {
-                    followers.proposed_broker_epoch(*id)
+                    epoch
                 },
             });
             Some((members.collect(), followers.isr().partition_epoch))
@@ -240,7 +267,10 @@ pub(crate) async fn run(shard: Rc<Shard>) {
             };
             if healing::may_be_unreachable(&shard, &partition) {
                 let now = runtime::clock::latest();
-                let since = silent_before.get(&id).copied().unwrap_or(now);
+                let since = silent_before.get(&id).copied();
+                let since = since
+                    .filter(|_| !push::is_advancing(&shard, id))
+                    .unwrap_or(now);
                 silent_since.insert(id, since);
                 if now < since + HANDOVER_TIME {
                     continue;

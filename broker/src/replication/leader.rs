@@ -71,6 +71,7 @@ pub(crate) fn fetched(
         is_eligible
             && !followers.isr().members.contains(&follower.id)
             && offset_to_join(shard, id, partition, follower.id)
+                .map(|offset| offset.max(partition.offset_for_successor()))
                 .is_some_and(|offset| followers.maybe_expand_isr(follower.id, offset))
     });
     if joins == Some(true) {

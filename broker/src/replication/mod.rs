@@ -1,11 +1,12 @@
 //! Replication of the partitions that one shard owns. Shell.
 //!
 //! As a follower, the shard fetches over one connection to each leader (`fetcher`). As a leader, it tracks the progress
-//! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
-//! bypasses all of this.
+//! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). It gives way through `handover`,
+//! and takes over after a start through `lost_records`. A partition with a single replica bypasses all of this.
 
 mod fetch_size;
 pub(crate) mod fetcher;
+pub(crate) mod handover;
 pub(crate) mod isr_changes;
 pub(crate) mod leader;
 pub(crate) mod lost_records;
@@ -14,6 +15,7 @@ pub(crate) mod peer_fetch;
 pub(crate) mod peers;
 mod plan;
 mod progress;
+pub(crate) mod push;
 mod receive;
 mod removal;
 mod requests;
@@ -31,9 +33,11 @@ use protocol::partition_id::PartitionId;
 use crate::disks::healing;
 use crate::partition::Partition;
 use crate::replication::fetcher::Fetchers;
+use crate::replication::handover::Handovers;
 use crate::replication::isr_changes::IsrChanges;
 use crate::replication::lost_records::LostRecords;
 use crate::replication::peers::Peers;
+use crate::replication::push::Pushes;
 use crate::replication::removal::Removals;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
@@ -50,12 +54,17 @@ pub(crate) struct Replication {
     pub(crate) peers: Peers,
     throttles: Throttles,
     lost_records: LostRecords,
+    handovers: Handovers,
+    pushes: Pushes,
 }
 
 /// Applies a new metadata image to the partitions that this shard owns and that are or were replicated.
 pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &ImageChange) {
     if change.initial {
         lost_records::find(shard);
+    }
+    if change.initial || !change.configs_changed.is_empty() {
+        handover::check_maintenance(shard);
     }
     for topic in &change.topics_deleted {
         shard.replication.removals.topic_deleted(topic);
@@ -158,7 +167,7 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
         runtime::tasks::spawn(apply_after_truncation(Rc::clone(shard), id)).detach();
         return;
     }
-    if assignment.leader == node_id && lost_records::delays_leader(shard, id) {
+    if lost_records::delays_leader(shard, id, assignment) {
         shard.replication.fetchers.forget(id);
         partition.become_follower(assignment.leader_epoch);
         return;
@@ -167,6 +176,7 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
     partition.become_leader_or_follower(assignment, node_id, shard.settings.replication.lag_max);
     if assignment.leader == node_id {
         shard.replication.fetchers.forget(id);
+        handover::leading(shard, partition);
         leader::commit(shard, id, partition);
     } else if shard.disks.is_offline(partition.log()) || !healing::may_follow(shard, id, assignment)
     {

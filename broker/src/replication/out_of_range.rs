@@ -128,7 +128,7 @@ impl OffsetLookup<'_> {
                     leader_epoch: epoch,
                 }],
             }],
-            tests_listener: false,
+            ..Default::default()
         };
         let response = self.connection.call(&request).await?;
         let topic = response.topics.first();

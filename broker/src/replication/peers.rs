@@ -11,7 +11,7 @@ use client::{Connection, ConnectionError, NodeIdentity};
 use host::keepalive;
 use host::resolver::{report_connection, resolve};
 use protocol::codec::Request;
-use runtime::clock;
+use runtime::{clock, tasks};
 
 use crate::shard::Shard;
 
@@ -19,6 +19,8 @@ use crate::shard::Shard;
 pub(crate) const IDLE_MAX: usize = 16;
 /// The connections that a burst has opened are closed after this time without use, if another one is in use.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
+/// A machine that is off refuses nothing, and a partition may be waiting for the result.
+const LISTENING_TIMEOUT: Duration = Duration::from_millis(250);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerError {
@@ -127,6 +129,39 @@ pub(crate) fn is_peer_client_id(client_id: &str) -> bool {
         && parts.next().is_some_and(is_number)
 }
 
+/// The host of a broker's inter-broker listener, and its addresses.
+async fn addresses(shard: &Shard, id: i32) -> Result<(String, Vec<SocketAddr>), PeerError> {
+    let image = shard.image();
+    let listener = &shard.settings.replication.listener;
+    let broker = image.brokers.get(&id);
+    let Some(endpoint) = broker.and_then(|broker| broker.endpoint(listener)) else {
+        let listener = listener.clone();
+        return Err(PeerError::NoAddress { id, listener });
+    };
+    let host = endpoint.host.clone();
+    match resolve(&host, endpoint.port).await {
+        Ok(addresses) => Ok((host, addresses)),
+        Err(source) => Err(PeerError::Resolve { id, host, source }),
+    }
+}
+
+/// Whether a process has opened a broker's port. A broker does so long before it is unfenced and responds.
+pub(super) async fn is_listening(shard: &Shard, id: i32) -> bool {
+    let connecting = async {
+        let Ok((_, addresses)) = addresses(shard, id).await else {
+            return false;
+        };
+        for address in addresses {
+            if shard.ring.connect(address).await.is_ok() {
+                return true;
+            }
+        }
+        false
+    };
+    let connected = tasks::timeout(LISTENING_TIMEOUT, Box::pin(connecting)).await;
+    connected.unwrap_or(false)
+}
+
 /// Opens a new connection, and verifies that it has reached that broker. `purpose` becomes part of the client id.
 ///
 /// # Errors
@@ -136,20 +171,7 @@ pub(crate) async fn connect(
     id: i32,
     purpose: &str,
 ) -> Result<Connection, PeerError> {
-    let image = shard.image();
-    let listener = &shard.settings.replication.listener;
-    let broker = image.brokers.get(&id);
-    let endpoint = broker.and_then(|broker| broker.endpoint(listener));
-    let Some(endpoint) = endpoint else {
-        let listener = listener.clone();
-        return Err(PeerError::NoAddress { id, listener });
-    };
-    let addresses = resolve(&endpoint.host, endpoint.port).await;
-    let mut addresses = addresses.map_err(|source| PeerError::Resolve {
-        id,
-        host: endpoint.host.clone(),
-        source,
-    })?;
+    let (host, mut addresses) = addresses(shard, id).await?;
     let node_id = shard.settings.node_id;
     let client_id = format!("broker-{node_id}-{purpose}-{}", shard.index);
     let security = shard
@@ -164,16 +186,16 @@ pub(crate) async fn connect(
     let skipped = addresses.iter().position(|address| Some(*address) == first);
     addresses.rotate_left(skipped.unwrap_or(0));
     let expected = NodeIdentity {
-        cluster_id: Arc::clone(&image.cluster_id),
+        cluster_id: Arc::clone(&shard.image().cluster_id),
         node_id: id,
     };
     let mut failures = Vec::new();
     for (index, &address) in addresses.iter().enumerate() {
-        let target = (endpoint.host.as_str(), address);
+        let target = (host.as_str(), address);
         let ring = shard.ring.clone();
         let opened =
             Connection::open_to_node(ring, target, Some(&expected), &client_id, &security).await;
-        report_connection(&endpoint.host, address, opened.is_ok());
+        report_connection(&host, address, opened.is_ok());
         match opened {
             Ok(connection) => {
                 first_address.borrow_mut().insert(id, address);

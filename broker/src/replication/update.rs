@@ -56,6 +56,20 @@ pub(super) struct Fetched {
     pub(super) source: Source,
 }
 
+impl Fetched {
+    /// Records that do not come from a fetch of the leader, and so change neither the high watermark nor the log start offset.
+    pub(super) fn without_offsets(records: Bytes) -> Self {
+        Self {
+            records,
+            high_watermark: -1,
+            log_start_offset: -1,
+            first_epoch: 0,
+            lacks_space: false,
+            source: Source::default(),
+        }
+    }
+}
+
 pub(super) enum Change {
     Append(Fetched),
     /// Remove the batches that reach this offset.
@@ -161,6 +175,20 @@ pub(super) async fn apply_all(
         outcomes.push((id, outcome));
     }
     outcomes
+}
+
+/// Applies a change at the replica's current position, and waits until it is durable.
+pub(super) async fn apply_one(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+    partition: &Rc<Partition>,
+    change: Change,
+) -> anyhow::Result<()> {
+    let update = Update::new(id, Rc::clone(partition), position(partition), change);
+    let outcomes = apply_all(Rc::clone(shard), vec![update], WriteWait::Always).await;
+    outcomes
+        .into_iter()
+        .try_for_each(|(_, outcome)| outcome.map(drop))
 }
 
 /// Waits for the writes of the appended records as [`WriteWait::Briefly`] describes.
@@ -423,8 +451,10 @@ impl Update {
             }
             Change::Truncate(offset) => Box::pin(self.truncate(*offset)).await?,
             Change::Restart(start_offset) => {
+                let (from, high_watermark) = (log.end_offset(), log.high_watermark().get());
                 let restarted = Box::pin(self.partition.restart_at(*start_offset)).await;
                 restarted.context("cannot restart the log")?;
+                self.log_truncation(from, *start_offset, high_watermark);
                 tracing::info!(
                     partition = %log.id(),
                     from = self.before.end_offset,
@@ -496,14 +526,25 @@ impl Update {
             position(&self.partition) != self.before,
             "the leader reports a divergence at offset {offset}, but there is nothing to truncate"
         );
+        self.log_truncation(from, to, high_watermark);
+        Ok(())
+    }
+
+    fn log_truncation(&self, from: i64, to: i64, high_watermark: i64) {
+        let partition = self.partition.log().id();
+        let records = self.partition.count_truncated(from, to);
         if to < high_watermark {
             tracing::warn!(
-                partition = %log.id(), from, to, high_watermark,
+                %partition, records, from, to, high_watermark,
                 "truncated committed records at the leader's request; expected after an unclean leader election, or when a compacted partition is replicated again"
             );
+        } else if records > 0 {
+            tracing::warn!(
+                %partition, records, from, to,
+                "truncated diverging log; producers may have had these records acknowledged"
+            );
         } else if to < from {
-            tracing::info!(partition = %log.id(), from, to, "truncated diverging log");
+            tracing::info!(%partition, from, to, "truncated diverging log; none of these records was acknowledged");
         }
-        Ok(())
     }
 }

@@ -135,7 +135,7 @@ async fn view_of(shard: &Shard, peer: i32) -> Result<View, PeerError> {
         let request = OffsetForLeaderEpochRequest {
             replica_id: node_id,
             topics,
-            tests_listener: false,
+            ..Default::default()
         };
         let topics = connection.call(&request).await?.topics;
         let mut results = topics.iter().flat_map(|topic| &topic.partitions);

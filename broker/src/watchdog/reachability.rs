@@ -73,8 +73,8 @@ fn active_peers(shard: &Shard) -> BTreeSet<i32> {
 async fn is_unreachable_for(shard: &Shard, peer: i32) -> bool {
     let request = OffsetForLeaderEpochRequest {
         replica_id: shard.settings.node_id,
-        topics: Vec::new(),
         tests_listener: true,
+        ..Default::default()
     };
     let sending = Box::pin(peers::send(shard, peer, &request));
     let Ok(Ok(response)) = tasks::timeout(RESPONSE_TIMEOUT, sending).await else {

@@ -417,10 +417,10 @@ pub use self::offset_fetch_response::{
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 pub use self::offset_for_leader_epoch_request::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic, Push,
 };
 pub use self::offset_for_leader_epoch_response::{
-    OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
+    OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult, PushResult,
 };
 pub use self::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 pub use self::produce_response::{

@@ -1,13 +1,17 @@
 //! Generated from `schemas/23_offset_for_leader_epoch.schema`; do not edit.
 
+use bytes::Bytes;
+
 use crate::api_key::{ApiKey, VersionRange};
 use crate::codec::{DecodeError, Message, Reader, Request, Writer};
+use crate::types::Uuid;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct OffsetForLeaderEpochRequest {
     pub replica_id: i32,
     pub topics: Vec<OffsetForLeaderTopic>,
     pub tests_listener: bool,
+    pub push: Push,
 }
 
 impl Default for OffsetForLeaderEpochRequest {
@@ -16,6 +20,7 @@ impl Default for OffsetForLeaderEpochRequest {
             replica_id: -2,
             topics: Vec::new(),
             tests_listener: false,
+            push: Push::default(),
         }
     }
 }
@@ -39,6 +44,7 @@ impl Message for OffsetForLeaderEpochRequest {
             reader.tagged_fields(|reader, tag| {
                 match tag {
                     10000 => message.tests_listener = reader.bool()?,
+                    10001 => message.push = Push::decode(reader, version)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -60,6 +66,9 @@ impl Message for OffsetForLeaderEpochRequest {
             let mut tags = writer.tagged_fields();
             if self.tests_listener {
                 tags.field(10000, |writer| writer.bool(self.tests_listener));
+            }
+            if self.push != Push::default() {
+                tags.field(10001, |writer| self.push.encode(writer, version));
             }
             tags.finish();
         }
@@ -136,6 +145,61 @@ impl OffsetForLeaderPartition {
         if flexible {
             writer.empty_tagged_fields();
         }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Push {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub current_leader_epoch: i32,
+    pub fetch_offset: i64,
+    pub last_fetched_epoch: i32,
+    pub diverging_epoch: i32,
+    pub diverging_offset: i64,
+    pub records: Bytes,
+}
+
+impl Default for Push {
+    fn default() -> Self {
+        Self {
+            topic_id: Uuid::ZERO,
+            partition: 0,
+            current_leader_epoch: 0,
+            fetch_offset: -1,
+            last_fetched_epoch: -1,
+            diverging_epoch: -1,
+            diverging_offset: -1,
+            records: Bytes::new(),
+        }
+    }
+}
+
+impl Push {
+    fn decode(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.topic_id = reader.uuid()?;
+        message.partition = reader.i32()?;
+        message.current_leader_epoch = reader.i32()?;
+        message.fetch_offset = reader.i64()?;
+        message.last_fetched_epoch = reader.i32()?;
+        message.diverging_epoch = reader.i32()?;
+        message.diverging_offset = reader.i64()?;
+        message.records = reader.compact_bytes()?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, _version: i16) {
+        writer.uuid(self.topic_id);
+        writer.i32(self.partition);
+        writer.i32(self.current_leader_epoch);
+        writer.i64(self.fetch_offset);
+        writer.i32(self.last_fetched_epoch);
+        writer.i32(self.diverging_epoch);
+        writer.i64(self.diverging_offset);
+        writer.compact_bytes(&self.records);
+        writer.empty_tagged_fields();
     }
 }
 

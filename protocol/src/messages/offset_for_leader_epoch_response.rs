@@ -9,6 +9,7 @@ pub struct OffsetForLeaderEpochResponse {
     pub topics: Vec<OffsetForLeaderTopicResult>,
     pub write_delay_ms: i32,
     pub listener_state: i8,
+    pub push_result: PushResult,
 }
 
 impl Message for OffsetForLeaderEpochResponse {
@@ -29,6 +30,7 @@ impl Message for OffsetForLeaderEpochResponse {
                 match tag {
                     10000 => message.write_delay_ms = reader.i32()?,
                     10001 => message.listener_state = reader.i8()?,
+                    10002 => message.push_result = PushResult::decode(reader, version)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -51,6 +53,9 @@ impl Message for OffsetForLeaderEpochResponse {
             }
             if self.listener_state != 0 {
                 tags.field(10001, |writer| writer.i8(self.listener_state));
+            }
+            if self.push_result != PushResult::default() {
+                tags.field(10002, |writer| self.push_result.encode(writer, version));
             }
             tags.finish();
         }
@@ -135,5 +140,40 @@ impl EpochEndOffset {
         if flexible {
             writer.empty_tagged_fields();
         }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct PushResult {
+    pub error_code: i16,
+    pub last_epoch: i32,
+    pub end_offset: i64,
+}
+
+impl Default for PushResult {
+    fn default() -> Self {
+        Self {
+            error_code: 35,
+            last_epoch: 0,
+            end_offset: 0,
+        }
+    }
+}
+
+impl PushResult {
+    fn decode(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.error_code = reader.i16()?;
+        message.last_epoch = reader.i32()?;
+        message.end_offset = reader.i64()?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, _version: i16) {
+        writer.i16(self.error_code);
+        writer.i32(self.last_epoch);
+        writer.i64(self.end_offset);
+        writer.empty_tagged_fields();
     }
 }

@@ -90,11 +90,11 @@ def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     leader.start()  # neither change makes the next process give a replica up
     shorter.spawn()
     wait_until_unfenced(cluster, shorter)
-    wait_until(lambda: leader.log_lines("stalled: this broker has crashed"), "the wait is logged")
+    wait_until(lambda: leader.log_lines("stalled: this broker may have lost records"), "the wait is logged")
     assert produce(leader, [b"too early"]) == {NOT_LEADER_OR_FOLLOWER}
     longer.spawn()
     wait_until(lambda: consume(leader) == VALUES, "all records are served")
-    wait_until(lambda: leader.log_lines("copied records that a crash had lost.*from=3 to=9"), "the copy is logged")
+    wait_until(lambda: leader.log_lines("copied records that this replica lacked.*from=3 to=9"), "the copy is logged")
 
 
 def test_a_crashed_leader_does_not_wait_for_a_replica_without_files(cluster: Cluster) -> None:
@@ -131,7 +131,7 @@ def test_no_client_quota_applies_to_the_copy(cluster: Cluster) -> None:
     cluster.admin.checked_call("AlterClientQuotas", 1, {"entries": [quota]})
     for node in followers:
         node.spawn()
-    wait_until(lambda: leader.log_lines("copied records that a crash had lost.* to=9"), "all records are copied")
+    wait_until(lambda: leader.log_lines("copied records that this replica lacked.* to=9"), "all records are copied")
     assert not any(node.log_lines("throttled a client") for node in followers)
 
 

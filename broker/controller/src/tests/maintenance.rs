@@ -12,8 +12,10 @@ use protocol::messages::incremental_alter_configs_request::{
 
 use crate::configs::{APPEND, SUBTRACT, incremental_alter_configs};
 use crate::elections::balance_leaders;
-use crate::fixtures::settings;
+use crate::fixtures::{registration, settings};
+use crate::handover_feature;
 use crate::periodic_tasks::PeriodicTasks;
+use crate::registration::register_broker;
 use crate::tests::harness::Harness;
 
 const PREFERRED: i8 = 0;
@@ -78,6 +80,22 @@ fn the_last_in_sync_replica_leads_until_another_has_caught_up() {
     assert_eq!(harness.leader_and_isr(0), (2, &[2][..]));
     harness.heartbeat(3, (false, false));
     assert!(run_tasks(&mut harness).is_empty());
+    let response = harness.alter(0, &[2, 3]);
+    assert_eq!(response.error_code, ErrorCode::NewLeaderElected.code());
+    assert_eq!(harness.leader_and_isr(0), (3, &[2, 3][..]));
+}
+
+#[test]
+fn a_broker_that_hands_over_by_itself_leads_until_it_asks() {
+    let mut harness = Harness::new(4, &[&[2, 3, 4]], &[]);
+    let mut request = registration(2);
+    request.features.push(handover_feature());
+    let (records, _) = harness.call(|image, context| register_broker(image, &request, context));
+    harness.write(&records);
+    alter_list(&mut harness, APPEND, "2");
+    assert!(run_tasks(&mut harness).is_empty());
+    assert_eq!(harness.alter(0, &[2, 3]).error_code, 0);
+    assert_eq!(harness.leader_and_isr(0), (2, &[2, 3][..]));
     let response = harness.alter(0, &[2, 3]);
     assert_eq!(response.error_code, ErrorCode::NewLeaderElected.code());
     assert_eq!(harness.leader_and_isr(0), (3, &[2, 3][..]));

@@ -57,7 +57,9 @@ pub(crate) fn broker_registration(
         cluster_id: identity.cluster_id.clone(),
         incarnation_id,
         listeners: endpoints.iter().map(listener).collect(),
-        features: features::SUPPORTED.iter().map(feature).collect(),
+        features: (features::SUPPORTED.iter().map(feature))
+            .chain([controller::handover_feature()])
+            .collect(),
         rack,
         log_dirs: vec![identity.directory_id],
         previous_broker_epoch: previous_epoch.unwrap_or(-1),

@@ -3,8 +3,8 @@
 //! This is the third step of the produce path. Batches are validated on the connection's shard and sent to the
 //! shards that own their partitions, one hop for each. They are appended there in the order of the connection's
 //! requests, and only then is the next request read. With `acks=1` the response is sent when the records are
-//! durable on this broker; `acks=all` also waits until the high watermark has passed them. `acks=0` gets no
-//! response, and a failure closes the connection.
+//! durable on this broker; `acks=all` also waits until the high watermark has passed them, and so does `acks=1`
+//! during a handover. `acks=0` gets no response, and a failure closes the connection.
 //!
 //! The steps are plain functions: `verification`, `validation`, `routing`, `append` and `response`. A step that cannot go on
 //! returns a [`Wait`], and only then does the request become a future, which repeats the steps from where they stopped.
@@ -252,11 +252,10 @@ fn state_bytes(request: &ProduceRequest) -> usize {
 
 /// What the response waits for. Whatever `acks` is, the records must be durable on this broker first.
 fn until(request: &ProduceRequest) -> Until {
+    let timeout = u64::try_from(request.timeout_ms).unwrap_or(0);
     match request.acks {
-        ACKS_ALL => {
-            let timeout = u64::try_from(request.timeout_ms).unwrap_or(0);
-            Until::Committed(Duration::from_millis(timeout))
-        }
+        ACKS_ALL => Until::Committed(Duration::from_millis(timeout)),
+        ACKS_LEADER => Until::Leader(Duration::from_millis(timeout)),
         _ => Until::Durable,
     }
 }

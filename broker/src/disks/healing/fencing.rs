@@ -3,6 +3,7 @@
 //! There a leader can resign only by having its whole broker fenced. The broker is unfenced as soon as these replicas have
 //! left the ISR, and its other replicas join again.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use controller::successor;
@@ -11,6 +12,7 @@ use protocol::partition_id::PartitionId;
 use runtime::clock;
 
 use super::{Fault, probes};
+use crate::replication::handover;
 use crate::shard::Shard;
 
 /// Asking a silent broker delays the other steps of healing.
@@ -33,12 +35,13 @@ impl Fencing {
         are_alive
     }
 
-    pub(super) async fn update(&mut self, shard: &Shard) {
+    pub(super) async fn update(&mut self, shard: &Rc<Shard>) {
         let has_offline_member = (shard.healing.replicas.borrow().keys())
             .any(|id| excludes(shard, *id) && can_leave_isr(shard, *id));
         // Every partition that this broker leads goes to another one, so none of those may be dead.
-        let is_needed =
-            has_offline_member && (self.is_requested || self.are_peers_alive(shard).await);
+        let is_needed = has_offline_member
+            && (self.is_requested
+                || (self.are_peers_alive(shard).await && handover::prepare_fencing(shard).await));
         if std::mem::replace(&mut self.is_requested, is_needed) == is_needed {
             return;
         }

@@ -143,5 +143,6 @@ fn request(replica_id: i32, probes: &[(LogId, Probe)]) -> OffsetForLeaderEpochRe
         replica_id,
         topics,
         tests_listener: probes.iter().any(|(_, probe)| probe.tests_listener),
+        ..Default::default()
     }
 }

@@ -1,6 +1,7 @@
 //! One replica that needs attention: gathers the facts for `rules`, and carries out its step. Shell.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use controller::features::ELR;
 use controller::{intact_successor, successor};
@@ -19,13 +20,15 @@ use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Source, Step};
 use super::{classify, is_listed, replacement, sick_rules, sickness};
 use crate::partition::activities::ActivityGuard;
-use crate::replication;
+use crate::replication::{self, handover};
 use crate::shard::Shard;
 use crate::shard::stalls::{StallDetail, StallKind};
 
 /// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
 /// Apache Kafka or of an earlier release would add it at every fetch.
 const DEPARTURES_MAX: u8 = 2;
+/// The records that the followers lack may be those that a hung or corrupt disk cannot return.
+const UNREADABLE_WAIT_MAX: Duration = Duration::from_millis(500);
 const NO_FREE_SPACE: &str =
     "no disk has enough free space for a second copy of it; free some, or reassign the replica";
 
@@ -160,7 +163,8 @@ impl Replica {
             let sick_step =
                 sickness::next_step(shard, image, (id, assignment), directory, answer_of);
             if sick_step != sick_rules::Step::Serve {
-                let standby = actual.filter(|_| sick_step == sick_rules::Step::StandBy);
+                let is_due = sick_step == sick_rules::Step::StandBy;
+                let standby = actual.filter(|_| is_due && sickness::prepare_standby(shard, id));
                 plan.sick
                     .extend(standby.map(|actual| (id, standby_id(actual))));
                 shard.stalls.clear(StallKind::Repair, id);
@@ -181,6 +185,10 @@ impl Replica {
         plan: &mut Plan,
     ) -> bool {
         let id = self.id.partition_id();
+        let gives_way = matches!(step, Step::Withdraw | Step::StandBy);
+        if gives_way && !handover::prepare(shard, id, self.handover_wait_max(shard)) {
+            return true;
+        }
         let target = match step {
             Step::Done => return false,
             Step::Wait => None,
@@ -218,6 +226,15 @@ impl Replica {
         };
         plan.assignments.extend(target.map(|target| (id, target)));
         true
+    }
+
+    /// For how long a leader with this fault waits until its followers have what it has acknowledged.
+    fn handover_wait_max(&self, shard: &Shard) -> Duration {
+        match self.fault {
+            Some(Fault::Degraded) if !shard.disks.is_any_hung() => Duration::MAX,
+            Some(Fault::Degraded | Fault::Corrupt) => UNREADABLE_WAIT_MAX,
+            Some(Fault::Incomplete | Fault::Failed | Fault::Unusable) | None => Duration::ZERO,
+        }
     }
 
     fn put_back(&mut self, shard: &Shard, plan: &mut Plan) {

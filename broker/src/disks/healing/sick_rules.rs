@@ -67,8 +67,8 @@ pub(super) fn next_step(facts: Facts) -> Step {
         return Step::Serve;
     };
     // A leader that no follower reaches commits nothing, and it can still follow.
-    let is_harmless = facts.can_be_spared || cause == Cause::Unreachable;
-    if facts.is_enabled && facts.is_confirmed && is_harmless {
+    let keeps_writes = facts.can_be_spared || cause == Cause::Unreachable;
+    if facts.is_enabled && facts.is_confirmed && keeps_writes {
         Step::StandBy
     } else {
         Step::Wait

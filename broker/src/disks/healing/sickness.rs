@@ -1,5 +1,6 @@
 //! Gathers the facts about a replica that may be sick for `sick_rules`. Shell.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
@@ -10,6 +11,7 @@ use super::probes::{Answer, Probe};
 use super::rules::Directory;
 use super::sick_rules::{self, Facts, Step};
 use crate::partition::Partition;
+use crate::replication::handover;
 use crate::shard::Shard;
 use crate::watchdog::{Cause, DirectoryCondition, Symptom};
 
@@ -56,6 +58,16 @@ pub(crate) fn may_be_unreachable(shard: &Shard, partition: &Partition) -> bool {
 fn is_enabled(shard: &Shard, image: &ClusterImage) -> bool {
     shard.current_settings.borrow().replication.has_sick_standby
         && image.metadata_version() >= DIRECTORIES
+}
+
+/// Returns whether a replica that is to go on standby can ask for that now. An unreachable leader stays, and goes on
+/// acknowledging, if its followers cannot be sent what it has acknowledged.
+pub(super) fn prepare_standby(shard: &Rc<Shard>, id: PartitionId) -> bool {
+    let must_stay = shard.partitions.get(id).is_some_and(|partition| {
+        symptom(shard, &partition).is_some_and(|symptom| symptom.cause == Cause::Unreachable)
+            && !handover::can_push(shard, &partition)
+    });
+    !must_stay && handover::prepare(shard, id, Duration::MAX)
 }
 
 /// The next step of an open replica that has no fault. `answer_of` returns a peer's recent response, or else asks it.

@@ -1,0 +1,221 @@
+//! Asks another replica what it has that a restarted leader lacks. Shell.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_lite::future;
+use host::logging::names::error_name;
+use protocol::error_code::ErrorCode;
+use protocol::fetch::{DEBUGGING_REPLICA_ID, LOG_END_REPLICA_ID};
+use protocol::messages::fetch_request::FetchPartition;
+use protocol::messages::fetch_response::PartitionData;
+use protocol::records::BatchIter;
+use runtime::{clock, tasks};
+
+use super::rules::{self, Failure};
+use crate::partition::Partition;
+use crate::replication::out_of_range::OffsetLookup;
+use crate::replication::plan::Position;
+use crate::replication::response::{FetchAction, classify, truncation_offset};
+use crate::replication::update::{Change, Fetched};
+use crate::replication::{peer_fetch, peers};
+use crate::shard::Shard;
+
+/// After a broker has failed to respond, the other partitions do not try it for this long, and for as long as that took.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const FENCING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A change that brings the leader's log closer to a peer's.
+pub(super) struct Offer {
+    /// The leader epoch of the peer's next records.
+    pub(super) epoch: i32,
+    pub(super) change: Change,
+}
+
+#[derive(Clone)]
+pub(super) struct PeerError {
+    pub(super) failure: Failure,
+    pub(super) cause: String,
+    /// When the failure began, if it is that of the whole broker.
+    pub(super) since: Option<Duration>,
+}
+
+impl PeerError {
+    pub(super) fn new(failure: Failure, cause: impl std::fmt::Display) -> Self {
+        Self {
+            failure,
+            cause: format!("{cause:#}"),
+            since: None,
+        }
+    }
+
+    fn silent(cause: impl std::fmt::Display) -> Self {
+        Self::new(Failure::Silent, cause)
+    }
+}
+
+/// The brokers that do not respond, each with the time of the next attempt. Thousands of partitions share one timeout.
+#[derive(Default)]
+pub(super) struct Outages(RefCell<BTreeMap<i32, (PeerError, Duration)>>);
+
+impl Outages {
+    fn current(&self, peer: i32, is_active: bool) -> Option<PeerError> {
+        let outages = self.0.borrow();
+        let (error, retry_at) = outages.get(&peer)?;
+        let still_applies = is_active == (error.failure == Failure::Silent);
+        (still_applies && clock::monotonic() < *retry_at).then(|| error.clone())
+    }
+
+    fn record(&self, peer: i32, mut error: PeerError, began: Duration) -> PeerError {
+        let (mut outages, now) = (self.0.borrow_mut(), clock::monotonic());
+        let earlier = outages.get(&peer).filter(|(earlier, retry_at)| {
+            earlier.failure == error.failure && began < *retry_at + rules::WAIT_MAX
+        });
+        error.since = earlier.map_or(Some(began), |(earlier, _)| earlier.since);
+        let retry_at = now + now.saturating_sub(began) + RETRY_PAUSE;
+        outages.insert(peer, (error.clone(), retry_at));
+        error
+    }
+}
+
+/// Returns `None` if the peer has nothing for a leader at the position `own`.
+pub(super) async fn request(
+    shard: &Shard,
+    partition: &Partition,
+    peer: i32,
+    own: Position,
+) -> Result<Option<Offer>, PeerError> {
+    let outages = &shard.replication.lost_records.outages;
+    let is_active = || shard.image().is_active(peer);
+    if let Some(error) = outages.current(peer, is_active()) {
+        return Err(error);
+    }
+    let began = clock::monotonic();
+    let replica = PeerReplica {
+        shard,
+        partition,
+        peer,
+        own,
+    };
+    let offer = if is_active() {
+        let fenced = async {
+            while is_active() {
+                tasks::sleep(FENCING_CHECK_INTERVAL).await;
+            }
+            Err(PeerError::silent("the broker was fenced"))
+        };
+        future::or(replica.offer(), fenced).await
+    } else if peers::is_listening(shard, peer).await {
+        Err(PeerError::new(Failure::Starting, "the broker is starting"))
+    } else {
+        Err(PeerError::new(Failure::Down, "the broker is fenced"))
+    };
+    match offer {
+        Err(error) if !matches!(error.failure, Failure::Offline | Failure::Rejected) => {
+            Err(outages.record(peer, error, began))
+        }
+        responded => {
+            outages.0.borrow_mut().remove(&peer);
+            responded
+        }
+    }
+}
+
+struct PeerReplica<'a> {
+    shard: &'a Shard,
+    partition: &'a Partition,
+    peer: i32,
+    own: Position,
+}
+
+impl PeerReplica<'_> {
+    async fn offer(&self) -> Result<Option<Offer>, PeerError> {
+        let data = self.fetch(self.own.end_offset, self.own.last_epoch).await?;
+        match classify(&data) {
+            FetchAction::Append => Ok(first_epoch(&data).map(|epoch| Offer {
+                epoch,
+                change: Change::Append(Fetched::without_offsets(data.records.unwrap_or_default())),
+            })),
+            FetchAction::Truncate { epoch, end_offset } => {
+                let own_end = self.partition.log().end_offset_for_epoch(epoch);
+                let offset = truncation_offset(own_end, epoch, end_offset, self.own.end_offset);
+                self.truncation(offset).await
+            }
+            action @ (FetchAction::OutOfRange | FetchAction::Tiered) => {
+                Box::pin(self.restart(action)).await
+            }
+            FetchAction::RetrySoon | FetchAction::BackOff => {
+                let failure = if data.error_code == ErrorCode::KafkaStorageError.code() {
+                    Failure::Offline
+                } else {
+                    Failure::Rejected
+                };
+                let cause = format!("the broker responds {}", error_name(data.error_code));
+                Err(PeerError::new(failure, cause))
+            }
+        }
+    }
+
+    /// For a peer whose log differs from `offset` on. A backup may have records that its broker has truncated since.
+    async fn truncation(&self, offset: i64) -> Result<Option<Offer>, PeerError> {
+        let data = self.fetch(offset, -1).await?;
+        if let action @ (FetchAction::OutOfRange | FetchAction::Tiered) = classify(&data) {
+            return Box::pin(self.restart(action)).await;
+        }
+        let committed = self.partition.high_watermark().get();
+        let epoch = first_epoch(&data).filter(|epoch| {
+            rules::replaces_own_records(self.own, committed, offset, *epoch, data.high_watermark)
+        });
+        Ok(epoch.map(|epoch| Offer {
+            epoch,
+            change: Change::Truncate(offset),
+        }))
+    }
+
+    /// For a peer whose local log may begin after the end of the leader's, as it does after an old backup.
+    async fn restart(&self, action: FetchAction) -> Result<Option<Offer>, PeerError> {
+        let connecting = peers::connect(self.shard, self.peer, "peer");
+        let lookup = OffsetLookup {
+            connection: &mut connecting.await.map_err(PeerError::silent)?,
+            replica_id: DEBUGGING_REPLICA_ID,
+            log: self.partition.log().id(),
+            position: self.own,
+        };
+        let found = if action == FetchAction::Tiered {
+            lookup.tiered().await
+        } else {
+            lookup.out_of_range().await
+        };
+        let (start, change) = match found.map_err(PeerError::silent)? {
+            Some(change @ Change::Restart(start)) => (start, change),
+            Some(change @ Change::RestartFromTier(tier)) => (tier.earliest_local, change),
+            Some(_) | None => return Ok(None),
+        };
+        let epoch = first_epoch(&self.fetch(start, -1).await?);
+        let epoch = epoch.filter(|epoch| *epoch >= self.own.last_epoch);
+        Ok(epoch.map(|epoch| Offer { epoch, change }))
+    }
+
+    /// A `last_fetched_epoch` of -1 skips the check for divergence.
+    async fn fetch(
+        &self,
+        fetch_offset: i64,
+        last_fetched_epoch: i32,
+    ) -> Result<PartitionData, PeerError> {
+        let from = FetchPartition {
+            current_leader_epoch: self.own.leader_epoch,
+            fetch_offset,
+            last_fetched_epoch,
+            ..Default::default()
+        };
+        let log = self.partition.log().id();
+        let fetching = peer_fetch::fetch(self.shard, self.peer, LOG_END_REPLICA_ID, log, from);
+        Box::pin(fetching).await.map_err(PeerError::silent)
+    }
+}
+
+fn first_epoch(data: &PartitionData) -> Option<i32> {
+    let (_, header, _) = BatchIter::new(data.records.as_deref()?).next()?;
+    Some(header.partition_leader_epoch)
+}

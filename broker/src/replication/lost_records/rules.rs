@@ -1,0 +1,104 @@
+//! For which other replicas a restarted leader waits, and what it takes from them. Pure.
+
+use std::time::Duration;
+
+use crate::replication::plan::Position;
+
+/// Brokers that start together are not ready together.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// What the replica may have lost while its broker was down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Risk {
+    /// Nothing: the controller knows of its clean shutdown. Another replica may still have records with `acks=1`.
+    None,
+    /// Any records, if its files were restored or repaired. That cannot be told from a crash, which loses none.
+    Restore,
+    /// The newest records of a relaxed topic, by a crash.
+    Crash,
+}
+
+/// Why a peer has not returned its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failure {
+    /// It is fenced, and nothing listens at its address.
+    Down,
+    /// It is fenced, but its process has opened its port.
+    Starting,
+    /// It is not fenced, and does not respond.
+    Silent,
+    /// Its log has failed or cannot be opened, so it would not truncate either.
+    Offline,
+    /// Any other error, or records that cannot be appended.
+    Rejected,
+}
+
+/// Whether the leader goes on without a peer that has had this failure for `time`.
+pub(super) fn gives_up(
+    risk: Risk,
+    failure: Failure,
+    time: Duration,
+    allows_unclean_election: bool,
+) -> bool {
+    let has_timed_out = time >= WAIT_MAX;
+    match (risk, failure) {
+        (Risk::Crash, _) | (Risk::Restore, Failure::Silent) => {
+            has_timed_out && allows_unclean_election
+        }
+        (_, Failure::Down | Failure::Offline) => true,
+        (_, Failure::Starting | Failure::Silent | Failure::Rejected) => has_timed_out,
+    }
+}
+
+/// Whether the leader drops its records from `offset` on for those of a peer, which begin there in `peer_epoch`. A later
+/// epoch alone proves nothing, because a leader also commits records of earlier epochs.
+pub(super) fn replaces_own_records(
+    own: Position,
+    own_high_watermark: i64,
+    offset: i64,
+    peer_epoch: i32,
+    peer_high_watermark: i64,
+) -> bool {
+    let is_committed_elsewhere = (own_high_watermark..peer_high_watermark).contains(&offset);
+    peer_epoch > own.last_epoch && (offset == own.end_offset || is_committed_elsewhere)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_durable_partition_waits_for_running_brokers_only() {
+        let after = |failure, time| gives_up(Risk::Restore, failure, time, false);
+        assert!(after(Failure::Down, Duration::ZERO));
+        assert!(after(Failure::Offline, Duration::ZERO));
+        assert!(!after(Failure::Starting, Duration::ZERO));
+        assert!(after(Failure::Starting, WAIT_MAX));
+        assert!(!after(Failure::Silent, Duration::MAX));
+        assert!(gives_up(Risk::None, Failure::Silent, WAIT_MAX, false));
+    }
+
+    #[test]
+    fn a_relaxed_partition_waits_for_every_replica_unless_it_may_lose_records() {
+        for failure in [Failure::Down, Failure::Offline, Failure::Starting] {
+            assert!(!gives_up(Risk::Crash, failure, Duration::MAX, false));
+            assert!(!gives_up(Risk::Crash, failure, Duration::ZERO, true));
+            assert!(gives_up(Risk::Crash, failure, WAIT_MAX, true));
+        }
+    }
+
+    #[test]
+    fn only_committed_records_of_a_later_epoch_replace_the_leaders_own() {
+        let own = Position {
+            leader_epoch: 9,
+            end_offset: 20,
+            last_epoch: 3,
+            start_offset: 0,
+        };
+        assert!(replaces_own_records(own, 10, 15, 4, 16));
+        assert!(!replaces_own_records(own, 10, 15, 4, 15));
+        assert!(!replaces_own_records(own, 10, 15, 2, 16));
+        assert!(!replaces_own_records(own, 16, 15, 4, 30));
+        assert!(replaces_own_records(own, 20, 20, 4, 0), "an empty epoch");
+    }
+}

@@ -1,0 +1,118 @@
+"""The last leader of a partition starts with an old copy of its files, and truncates no running replica."""
+
+import shutil
+
+import pytest
+
+from harness import Admin, batches, lifecycle, record_batch, topologies, wait_until
+from harness.partition_state import leader_id, wait_for_checkpoint, wait_until_leaderless
+
+NOT_LEADER_OR_FOLLOWER = 6
+OLD = [f"old-{number}".encode() for number in range(10)]
+NEW = [f"new-{number}".encode() for number in range(90)]
+
+
+def start(cluster):
+    """Broker 4 has no replica, and shows the metadata while the others are down."""
+    *replicas, witness = topologies.start_brokers(cluster, 4, topologies.MIN_ISR_2)
+    cluster.admin = Admin([witness, *replicas])
+    cluster.admin.create_topic("t", assignment=[[1, 2, 3]])
+    produce(cluster, OLD)
+    return replicas
+
+
+def produce(cluster, values, acks=-1):
+    def is_accepted(value):
+        with cluster.admin.leader("t").connect() as connection:
+            error = connection.produce("t", 0, record_batch([value]), acks=acks)["error_code"]
+        assert error in (0, NOT_LEADER_OR_FOLLOWER)
+        return not error
+
+    for value in values:
+        wait_until(lambda value=value: is_accepted(value), "the record is accepted")
+
+
+def back_up(node):
+    with node.paused():
+        return shutil.copytree(node.data, node.data.with_name("backup"))
+
+
+def crash_all_and_restore(cluster, last, others, backup):
+    remaining = {last.id, *(node.id for node in others)}
+    for node in others:
+        cluster.admin.wait_for_isr("t", remaining)
+        node.kill()
+        remaining.remove(node.id)
+    cluster.admin.wait_for_isr("t", remaining, leader=last.id)
+    last.kill()
+    wait_until_leaderless(cluster.node(4), "t")
+    shutil.rmtree(last.data)
+    backup.rename(last.data)
+
+
+def start_restored_first(cluster, restored, others):
+    """The controller elects it as soon as the others have registered, which is before they are unfenced."""
+    lifecycle.start(restored)
+    lifecycle.start(*others)
+    cluster.admin.wait_for_isr("t", {1, 2, 3}, leader=restored.id)
+
+
+def values_of(cluster, offset=0):
+    end = cluster.admin.end_offsets("t")[0]
+    values = []
+    with cluster.admin.leader("t").connect() as connection:
+        while offset + len(values) < end:
+            found = batches(connection.fetch("t", {0: offset + len(values)})[0]["records"])
+            values += [record.value for batch in found for record in batch.records()]
+    return values
+
+
+def test_a_restored_leader_copies_what_the_others_have(cluster):
+    *others, last = start(cluster)
+    backup = back_up(last)
+    produce(cluster, NEW)
+    crash_all_and_restore(cluster, last, others, backup)
+    start_restored_first(cluster, last, others)
+    assert values_of(cluster) == OLD + NEW
+
+
+@pytest.mark.long
+def test_a_backup_that_ends_before_the_log_start_offset_of_the_others(cluster):
+    *others, last = start(cluster)
+    backup = back_up(last)
+    produce(cluster, NEW)
+    deletion = {"name": "t", "partitions": [{"partition_index": 0, "offset": 40}]}
+    with cluster.admin.leader("t").connect() as connection:
+        connection.checked_call("DeleteRecords", 2, {"topics": [deletion], "timeout_ms": 30_000})
+    crash_all_and_restore(cluster, last, others, backup)
+    start_restored_first(cluster, last, others)
+    assert values_of(cluster, 40) == (OLD + NEW)[40:]
+
+
+@pytest.mark.long
+def test_a_backup_with_records_that_its_broker_has_truncated_since(cluster):
+    last, *others = start(cluster)
+    with others[0].paused(), others[1].paused():
+        produce(cluster, [b"diverging"] * 30, acks=1)
+        last.kill()
+    backup = shutil.copytree(last.data, last.data.with_name("backup"))
+    wait_until(lambda: leader_id(cluster.node(4), "t") != last.id, "another broker leads")
+    produce(cluster, NEW)
+    last.start()
+    expected = values_of(cluster)
+    for node in others:
+        wait_for_checkpoint(node, len(expected))
+    crash_all_and_restore(cluster, last, others, backup)
+    start_restored_first(cluster, last, others)
+    assert values_of(cluster) == expected
+
+
+def test_a_crashed_leader_does_not_wait_for_a_dead_broker(cluster):
+    dead, other, last = start(cluster)
+    backup = back_up(last)
+    produce(cluster, NEW)
+    crash_all_and_restore(cluster, last, [dead, other], backup)
+    lifecycle.start(last, other)
+    cluster.admin.wait_for_isr("t", {other.id, last.id})
+    assert values_of(cluster) == OLD + NEW
+    assert not last.log_lines("without the records of a replica")
