@@ -183,7 +183,7 @@ impl Inventory {
         for (change, log) in text.lines().filter_map(parse) {
             let id = log.partition_id();
             let was_listed = self.listed.contains_key(&id);
-            *self.balances.entry(id).or_insert(was_listed.into()) += match change {
+            *self.balances.entry(id).or_insert_with(|| was_listed.into()) += match change {
                 Change::Listed => 1,
                 Change::Removed => -1,
             };

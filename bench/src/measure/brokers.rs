@@ -224,10 +224,11 @@ mod tests {
     fn a_process_that_exits_is_named_and_the_others_still_count() {
         let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
         let pids = [std::process::id(), child.id()];
+        let properties = Properties::new();
         let mut meter = BrokerMeter::new(Sources {
             pids: &pids,
             metrics: &[],
-            properties: &const { Properties::new() },
+            properties: &properties,
         });
         meter.start();
         child.wait().unwrap();
@@ -240,10 +241,11 @@ mod tests {
     #[test]
     fn some_of_the_brokers_have_no_cost_for_all_records() {
         let pids = [std::process::id()];
+        let properties = Properties::new();
         let mut meter = BrokerMeter::new(Sources {
             pids: &pids,
             metrics: &[],
-            properties: &const { Properties::new() },
+            properties: &properties,
         });
         meter.start();
         meter.stop();
