@@ -170,8 +170,9 @@ def test_a_group_consumer_of_a_pattern_commits_the_other_topics_after_a_deletion
     assert shell.column("group describe readers", "committed") == [1]
 
 
+@pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("selection", ["--regex 't.*'", "t"])
-def test_a_consumer_does_not_continue_at_its_old_offset_in_a_topic_that_was_created_again(cluster, selection):
+def test_a_consumer_does_not_continue_at_its_old_offset_in_a_topic_that_was_created_again(cluster, selection, count):
     """A pattern reads the new topic. A name fails, as after any deletion."""
     shell = start(cluster)
     shell.create("t")
@@ -182,7 +183,7 @@ def test_a_consumer_does_not_continue_at_its_old_offset_in_a_topic_that_was_crea
             assert read(consumer.stdout.fileno()).startswith(b"old")
             consumer.send_signal(signal.SIGSTOP)
             shell.run("topic delete t")
-            fill(shell, "t", [2])
+            fill(shell, "t", [count])
             consumer.send_signal(signal.SIGCONT)
             output, errors = consumer.communicate(timeout=TIMEOUT)
         finally:
@@ -191,6 +192,24 @@ def test_a_consumer_does_not_continue_at_its_old_offset_in_a_topic_that_was_crea
         assert consumer.returncode == 1 and b"was deleted and created again" in errors
     else:
         assert consumer.returncode == 0 and output.endswith(b"t-0-0\nt-0-1\n")
+
+
+def test_a_group_consumer_does_not_commit_its_old_offset_in_a_topic_that_was_created_again(cluster):
+    """The topic is created again while the consumer waits for its full pipe."""
+    shell = start(cluster)
+    records = 20_000
+    fill(shell, "test", [records])
+    command = shell.command(f"consume test -g readers -n {records}")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=shell.environment) as consumer:
+        try:
+            assert read(consumer.stdout.fileno()).startswith(b"test-0-0")
+            shell.run("topic delete test")
+            fill(shell, "test", [1])
+            _, errors = consumer.communicate(timeout=TIMEOUT)
+        finally:
+            consumer.kill()
+    assert consumer.returncode == 1 and b"was deleted and created again" in errors
+    assert not any(shell.column("group describe readers", "committed"))
 
 
 def test_a_quota_for_a_principal_instead_of_a_user_is_refused(cluster):

@@ -18,6 +18,7 @@ use crate::cluster::assignment::Assignment;
 use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 use crate::cluster::offsets::{Offsets, Position, offsets_bytes};
+use crate::cluster::topic_ids::TopicIds;
 use crate::cluster::{ANY, Cluster, TopicPartition, by_topic};
 use crate::text::numbers;
 
@@ -305,14 +306,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Commits offsets. `member` is the member id and epoch; without it, the group must be empty.
+    /// Commits offsets. `member` is the member id, its epoch and the topics that it has read; without it, the group must be empty.
     pub fn commit(
         &mut self,
         group: &str,
-        member: Option<(&str, i32)>,
+        member: Option<(&str, i32, &mut TopicIds)>,
         offsets: &Offsets,
     ) -> Result<()> {
-        let (member, epoch) = member.unwrap_or(("", -1));
+        let (member, epoch, mut topic_ids) =
+            member.map_or(("", -1, None), |(id, epoch, ids)| (id, epoch, Some(ids)));
         let entries = offsets.iter().map(|(topic_partition, offset)| {
             (
                 &topic_partition.0,
@@ -328,7 +330,7 @@ impl Cluster {
             partitions,
             ..Default::default()
         });
-        let request = OffsetCommitRequest {
+        let mut request = OffsetCommitRequest {
             group_id: group.to_owned(),
             generation_id_or_member_epoch: epoch,
             member_id: member.to_owned(),
@@ -336,10 +338,20 @@ impl Cluster {
             ..Default::default()
         };
         self.retrying(|cluster| {
-            let coordinator = cluster.coordinator(group)?;
-            for topic in cluster.call(coordinator, &request)?.topics {
+            let mut by_topic_id = false;
+            if let Some(ids) = &mut topic_ids {
+                by_topic_id = ids.check(cluster, request.topics.iter().map(|topic| &topic.name))?;
+                for topic in &mut request.topics {
+                    topic.topic_id = ids.id_of(&topic.name);
+                }
+            }
+            let requests = [(cluster.coordinator(group)?, request.clone())];
+            let responses = cluster.call_all_identifying(&requests, by_topic_id)?;
+            for topic in responses.into_iter().flat_map(|response| response.topics) {
                 for partition in topic.partitions {
-                    if partition.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                    if !by_topic_id
+                        && partition.error_code == ErrorCode::UnknownTopicOrPartition.code()
+                    {
                         // This ends the retries if the topic has been deleted.
                         cluster.topic(&topic.name)?;
                     }

@@ -23,6 +23,7 @@ pub mod record_deletion;
 mod share_groups;
 mod sockets;
 mod streams_groups;
+pub mod topic_ids;
 mod topics;
 pub mod transactions;
 mod users;
@@ -165,6 +166,16 @@ impl Cluster {
 
     /// Sends all requests before it waits for the first response.
     pub fn call_all<R: Request>(&mut self, requests: &[(i32, R)]) -> Result<Vec<R::Response>> {
+        self.call_all_identifying(requests, false)
+    }
+
+    /// With `by_topic_id`, a broker that can takes the topic ids of `Fetch` and `OffsetCommit` instead of the names, and responds
+    /// with ids.
+    pub(crate) fn call_all_identifying<R: Request>(
+        &mut self,
+        requests: &[(i32, R)],
+        by_topic_id: bool,
+    ) -> Result<Vec<R::Response>> {
         let ring = self.ring.clone();
         let deadline = self.deadline;
         for (node, _) in requests {
@@ -172,7 +183,7 @@ impl Cluster {
         }
         // After a failure all connections are dropped, because they may still have responses in flight.
         let mut connections = mem::take(&mut self.connections);
-        let exchanging = exchange(&mut connections, requests, self.memory);
+        let exchanging = exchange(&mut connections, requests, self.memory, by_topic_id);
         let responses = run_until(&ring, deadline, exchanging)?
             .map_err(|error| self.explain_failed_request(error))?;
         self.connections = connections;
@@ -263,6 +274,7 @@ async fn exchange<R: Request>(
     connections: &mut BTreeMap<i32, Connection>,
     requests: &[(i32, R)],
     memory: MemoryLimit,
+    by_topic_id: bool,
 ) -> Result<Vec<R::Response>> {
     // the last versions that identify topics by name and carry a single group or transaction
     const NEWEST: [(ApiKey, i16); 7] = [
@@ -274,8 +286,12 @@ async fn exchange<R: Request>(
         (ApiKey::FindCoordinator, 3),
         (ApiKey::DeleteTopics, 5),
     ];
-    let newest = NEWEST
+    const NEWEST_BY_TOPIC_ID: [(ApiKey, i16); 2] =
+        [(ApiKey::Fetch, 13), (ApiKey::OffsetCommit, 10)];
+    let newest = NEWEST_BY_TOPIC_ID
         .iter()
+        .filter(|_| by_topic_id)
+        .chain(&NEWEST)
         .find(|(key, _)| *key == R::KEY)
         .map_or(i16::MAX, |(_, version)| *version);
     let mut requests_by_node: BTreeMap<i32, Vec<&R>> = BTreeMap::new();

@@ -1,6 +1,5 @@
 //! Reads partitions from their leaders. Shell.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
@@ -14,12 +13,12 @@ use protocol::records::{
     BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, TimestampType,
     check_crc, records_of,
 };
-use protocol::types::Uuid;
 use serde_json::{Value, json};
 
-use crate::cluster::error::{UnknownTopic, check};
+use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position, READ_COMMITTED, READ_UNCOMMITTED};
+use crate::cluster::topic_ids::TopicIds;
 use crate::cluster::{Cluster, TopicPartition, by_topic};
 use crate::records::isolation::{Transactions, Uncommitted};
 use crate::text::time;
@@ -90,7 +89,7 @@ pub struct Reader {
     /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
     had_records: bool,
     /// The topics in which the positions are valid.
-    topic_ids: BTreeMap<String, Uuid>,
+    pub topic_ids: TopicIds,
 }
 
 impl Reader {
@@ -104,7 +103,7 @@ impl Reader {
             marks_uncommitted: false,
             open_transactions: Offsets::new(),
             had_records: true,
-            topic_ids: BTreeMap::new(),
+            topic_ids: TopicIds::default(),
         }
     }
 
@@ -119,7 +118,7 @@ impl Reader {
     pub fn forget_topic(&mut self, name: &str) {
         self.positions.retain(|(topic, _), _| topic != name);
         self.ends.retain(|(topic, _), _| topic != name);
-        self.topic_ids.remove(name);
+        self.topic_ids.forget(name);
     }
 
     /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
@@ -160,7 +159,11 @@ impl Reader {
                     .retrying(|cluster| self.fetch(cluster, Some(&open), READ_UNCOMMITTED, 0))?,
             );
         }
-        cluster.retrying(|cluster| self.check_topic_ids(cluster, &found))?;
+        if found.iter().any(|(_, data)| data.error_code != 0) {
+            // With a broker that takes no topic ids, this may be the first sign of a topic that was created again.
+            cluster.forget_leaders_and_coordinators();
+            cluster.retrying(|cluster| self.check_topic_ids(cluster))?;
+        }
         for (topic_partition, data) in found {
             let Some(position) = self.positions.get(&topic_partition) else {
                 continue;
@@ -193,19 +196,12 @@ impl Reader {
         Ok(true)
     }
 
-    /// Fails for a topic that was created again, in which the positions would skip records.
-    fn check_topic_ids(&mut self, cluster: &mut Cluster, found: &[Fetched]) -> Result<()> {
-        if found.iter().any(|(_, data)| data.error_code != 0) {
-            cluster.forget_leaders_and_coordinators();
-        }
-        for ((name, _), _) in found {
-            let id = cluster.topic(name)?.topic_id;
-            if *self.topic_ids.entry(name.clone()).or_insert(id) != id {
-                let cause = format!("topic {name:?} was deleted and created again");
-                return Err(UnknownTopic(name.clone())).context(cause);
-            }
-        }
-        Ok(())
+    /// See [`TopicIds::check`].
+    fn check_topic_ids(&mut self, cluster: &mut Cluster) -> Result<bool> {
+        let mut names: Vec<_> = self.unfinished().map(|((name, _), _)| name).collect();
+        names.dedup();
+        let names: Vec<_> = names.into_iter().cloned().collect();
+        self.topic_ids.check(cluster, names.iter())
     }
 
     /// The last stable offset of each partition whose next record is not below it.
@@ -224,13 +220,14 @@ impl Reader {
 
     /// Fetches the unfinished partitions from their leaders, or `only` some of them.
     fn fetch(
-        &self,
+        &mut self,
         cluster: &mut Cluster,
         only: Option<&Offsets>,
         isolation_level: i8,
         wait_ms: u16,
     ) -> Result<Vec<Fetched>> {
         let partition_max_bytes = cluster.number("max.partition.fetch.bytes", PARTITION_BYTES)?;
+        let by_topic_id = self.check_topic_ids(cluster)?;
         // An offline partition must not hold up the others.
         let mut online = Vec::from_iter(self.unfinished());
         online.retain(|(topic_partition, _)| !cluster.is_offline(topic_partition));
@@ -257,6 +254,7 @@ impl Reader {
         let mut requests = cluster.for_leaders(entries, |mut entries| {
             fastrand::shuffle(&mut entries); // the first partitions may fill the response
             let mut topics = by_topic(entries, |topic, partitions| FetchTopic {
+                topic_id: self.topic_ids.id_of(&topic),
                 topic,
                 partitions,
                 ..Default::default()
@@ -274,8 +272,16 @@ impl Reader {
         fastrand::shuffle(&mut requests);
         requests.truncate(self.leaders_max);
         let mut found = Vec::new();
-        for response in cluster.call_all(&requests)? {
+        let names = self.topic_ids.names_by_id();
+        for mut response in cluster.call_all_identifying(&requests, by_topic_id)? {
             check(response.error_code)?;
+            for topic in &mut response.responses {
+                if topic.topic.is_empty() {
+                    let name = names.get(&topic.topic_id);
+                    (topic.topic)
+                        .clone_from(name.context("the broker responded with another topic")?);
+                }
+            }
             check_repetition(
                 response
                     .responses

@@ -251,7 +251,8 @@ impl Consumer {
         let Some(member) = self.membership.as_ref().filter(|_| is_wanted) else {
             return Ok(());
         };
-        match cluster.commit(&member.group, Some((&member.id, member.epoch)), positions) {
+        let committer = (member.id.as_str(), member.epoch, &mut self.reader.topic_ids);
+        match cluster.commit(&member.group, Some(committer), positions) {
             Err(error) if is_rebalance(&error) => return Ok(()), // the next owner reads them again
             committed => committed?,
         }
