@@ -131,6 +131,16 @@ def test_an_upgrade_is_checked_also_without_resources_and_affinity():
     assert of_kind(render({"brokers": {"resources": None, "affinity": None}}, "--is-upgrade"), "Job")
 
 
+def test_new_external_hosts_restart_the_brokers_but_no_dedicated_controller():
+    def pods(*hosts):
+        external = {"enabled": True, "allowUnauthenticated": True, "hosts": list(hosts)}
+        return pod_templates(render({"external": external, "controllers": {"dedicated": True}}))
+
+    before, after = pods("a", "b", "c"), pods("a", "b", "d")
+    assert len(before) == 2
+    assert [name for name in before if before[name] != after[name]] == [min(before, key=len)]
+
+
 def test_the_manifest_is_current():
     rendered = run(CHART.parent / "render-manifest", environment={"PATH": f"{HELM.parent}:{os.environ['PATH']}"})
     assert rendered.stdout == MANIFEST.read_text(), "run deploy/helm/render-manifest >deploy/kubernetes.yaml"

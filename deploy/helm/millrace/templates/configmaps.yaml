@@ -7,7 +7,7 @@ metadata:
 data:
   fixed-values: |
     {{- include "millrace.fixedValues" $ | nindent 4 }}
-  {{- /* These two change when the cluster is scaled, so they are not in the pods' checksum. */}}
+  {{- /* This changes when the cluster is scaled, so it is not in the pods' checksum. */}}
   broker-count: {{ int $.Values.brokers.count | quote }}
   external-hosts: {{ join "\n" $.Values.external.hosts | quote }}
   {{- include "millrace.files" (list $ $key) | nindent 2 }}

@@ -17,7 +17,8 @@ spec:
       labels:
         {{- merge (dict "app" $name) (include "millrace.labels" $ | fromYaml) $values.podLabels | toYaml | nindent 8 }}
       annotations:
-        {{- $checksum := include "millrace.files" (list $ $key) | sha256sum }}
+        {{- $hosts := ternary $values.external.hosts list (and (eq $key "brokers") $values.external.enabled) }}
+        {{- $checksum := print (include "millrace.files" (list $ $key)) (join "\n" $hosts) | sha256sum }}
         {{- merge (dict "checksum/config" $checksum) $values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "millrace.podSettings" $pod | nindent 6 }}
