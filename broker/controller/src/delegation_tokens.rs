@@ -1,5 +1,7 @@
 //! Creates, renews and expires delegation tokens, and removes the expired ones. Pure.
 
+use std::collections::BTreeSet;
+
 use config::access::TokenSettings;
 use metadata::image::ClusterImage;
 use metadata::records::{DELEGATION_TOKENS, MetadataRecord};
@@ -209,6 +211,19 @@ pub fn remove_expired(image: &ClusterImage, now_ms: i64) -> Vec<MetadataRecord> 
         .values()
         .filter(|token| is_expired(token, now_ms));
     expired.take(REMOVALS_MAX).map(removal).collect()
+}
+
+/// Removes all tokens that these users own.
+pub(crate) fn remove_owned<'a>(
+    image: &ClusterImage,
+    users: impl Iterator<Item = &'a str>,
+) -> Vec<MetadataRecord> {
+    let owners: BTreeSet<_> = users
+        .map(|user| Principal::named(user).to_string())
+        .collect();
+    let tokens = image.delegation_tokens.values();
+    let owned = tokens.filter(|token| owners.contains(&token.owner));
+    owned.map(removal).collect()
 }
 
 fn removal(token: &DelegationTokenRecord) -> MetadataRecord {

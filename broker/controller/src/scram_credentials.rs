@@ -15,6 +15,7 @@ use sasl::scram::{ITERATIONS, Scram};
 
 use crate::Outcome;
 use crate::configs::push_or_reject;
+use crate::delegation_tokens::remove_owned;
 
 /// 3.5-IV2. Older nodes cannot apply the records of SCRAM credentials.
 const SCRAM_METADATA_VERSION: i16 = 11;
@@ -61,7 +62,27 @@ pub fn alter_user_scram_credentials(
         results,
         ..Default::default()
     };
-    (records, response)
+    // The tokens go first, because many need several batches. No limit applies, or they could prevent their owner's deletion.
+    let mut all_records = remove_owned(image, deleted_users(image, &records));
+    all_records.append(&mut records);
+    (all_records, response)
+}
+
+/// The users whose last credential these records remove. A request changes at most one credential of each user.
+fn deleted_users<'a>(
+    image: &ClusterImage,
+    records: &'a [MetadataRecord],
+) -> impl Iterator<Item = &'a str> {
+    records.iter().filter_map(|record| {
+        let MetadataRecord::RemoveUserScramCredential(removal) = record else {
+            return None;
+        };
+        let user = removal.name.as_str();
+        let remains = |mechanism: i8| {
+            mechanism != removal.mechanism && image.scram_credentials.get(user, mechanism).is_some()
+        };
+        (!remains(Scram::Sha256.code()) && !remains(Scram::Sha512.code())).then_some(user)
+    })
 }
 
 fn check_metadata_version(image: &ClusterImage) -> Result<(), ApiError> {

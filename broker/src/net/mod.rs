@@ -25,6 +25,7 @@ pub(crate) mod reload;
 pub(crate) mod request_class;
 pub(crate) mod response;
 pub(crate) mod response_queue;
+mod revoked_certificates;
 mod sasl_authenticator;
 mod send_buffer;
 mod sender;

@@ -1,5 +1,6 @@
 //! Reloads keys, certificates and PLAIN users while the broker runs: after `kafka-configs`, and when a file has changed.
-//! Open connections keep their keys. It also warns of certificates that expire soon. Shell; a task of the shard that accepts.
+//! Open connections keep their keys, while their certificates are trusted. It also warns of certificates that expire soon.
+//! Shell; a task of the shard that accepts.
 
 use std::cell::Cell;
 use std::io;
@@ -11,6 +12,7 @@ use futures_lite::future;
 use runtime::{clock, tasks};
 use security::{Security, SecurityInputs};
 
+use crate::net::revoked_certificates;
 use crate::shard::Shard;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
@@ -33,6 +35,8 @@ async fn watch(shard: Rc<Shard>) {
     let mut checked: Option<(i64, Arc<Security>)> = None;
     while !shard.stop.is_requested() {
         apply_changes(&shard).await;
+        // Also without a change: a connection may have been in its handshake, or between two shards, at the last one.
+        revoked_certificates::close_on_all_shards(&shard);
         let today = clock::now_ms() / DAY_MS;
         let security = shard.clients.security.load_full();
         if checked.is_none_or(|(day, before)| day != today || !Arc::ptr_eq(&before, &security)) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{anyhow, bail, ensure};
 use config::listener_config::{ListenerConfig, client_auth};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, NoClientAuth, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -17,7 +17,7 @@ use super::cipher_suites;
 use super::client_certificates::ClientCertificates;
 use super::expiry::{Expiry, Store};
 use super::materials::KeyMaterial;
-use super::pkix::TrustStore;
+use super::pkix::{Role, TrustStore};
 use super::principal_rules::PrincipalRules;
 use super::subject::{alternative_names, subject_name};
 use super::warnings::Warnings;
@@ -29,6 +29,10 @@ pub struct TlsServer {
     pub config: Arc<ServerConfig>,
     pub https: super::https::Https,
     pub expiries: Vec<Expiry>,
+    /// It would reject a client that presents the listener's own certificate, as other nodes do.
+    pub rejects_own_certificate: bool,
+    /// `None` if clients are not asked for certificates.
+    clients: Option<Arc<ClientCertificates>>,
     principals: PrincipalRules,
     /// The subject of the first certificate.
     subject: String,
@@ -64,11 +68,11 @@ impl TlsServer {
         let is_requested =
             |required: &bool| materials.requests_certificates(*required, settings.listener());
         let client_auth = client_auth(settings, has_sasl).filter(is_requested);
-        let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
+        let clients = match client_auth {
             None => {
                 let algorithms = provider.signature_verification_algorithms;
                 warn_about_malformed(&TrustStore::new(materials.trusted, algorithms).1, settings);
-                Arc::new(NoClientAuth)
+                None
             }
             Some(are_required) => {
                 let name = settings.name_of("ssl.client.auth");
@@ -76,12 +80,19 @@ impl TlsServer {
                     !materials.trusted.is_empty(),
                     "{name}: needs ssl.truststore.location"
                 );
-                Arc::new(ClientCertificates {
+                Some(Arc::new(ClientCertificates {
                     trusted: trust_store(materials.trusted, settings, &provider)?,
                     are_required,
                     warnings: Warnings::default(),
-                })
+                }))
             }
+        };
+        let rejects_own_certificate = clients.as_ref().is_some_and(|clients| {
+            !(materials.own.iter()).any(|own| trusts(clients, &own.cert, UnixTime::now()))
+        });
+        let verifier: Arc<dyn ClientCertVerifier> = match clients.clone() {
+            Some(clients) => clients,
+            None => Arc::new(NoClientAuth),
         };
         let builder = builder.with_client_cert_verifier(Arc::clone(&verifier));
         let mut config = builder.with_cert_resolver(Arc::new(OwnKeys(materials.own)));
@@ -96,6 +107,8 @@ impl TlsServer {
             https: super::https::of_listener(&config, &versions, verifier)?,
             config: Arc::new(config),
             expiries,
+            rejects_own_certificate,
+            clients,
             principals: principals
                 .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(rules)))?,
             subject: subject_name(&presented).unwrap_or_default(),
@@ -128,6 +141,11 @@ impl TlsServer {
         Ok(())
     }
 
+    /// Whether a client that presented this chain at `time` would have been accepted.
+    pub(super) fn accepts(&self, chain: &[CertificateDer<'_>], time: UnixTime) -> bool {
+        (self.clients.as_ref()).is_none_or(|clients| trusts(clients, chain, time))
+    }
+
     /// Returns the principal of a client with these certificates, which is anonymous without any.
     /// Returns `None` if no mapping rule matches.
     pub fn principal_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
@@ -138,6 +156,13 @@ impl TlsServer {
             &self.principals.apply(&subject_name(certificate)?)?,
         ))
     }
+}
+
+fn trusts(clients: &ClientCertificates, chain: &[CertificateDer<'_>], time: UnixTime) -> bool {
+    chain.split_first().is_some_and(|(leaf, others)| {
+        let verified = clients.trusted.verify(leaf, others, Role::Client, time);
+        verified.is_ok()
+    })
 }
 
 pub(super) fn provider(settings: &ListenerConfig<'_>) -> anyhow::Result<CryptoProvider> {

@@ -8,6 +8,7 @@ use runtime::ring::Socket;
 use runtime::{clock, tasks};
 use security::ListenerSecurity;
 use security::principal::Principal;
+use security::tls::ClientChain;
 
 use super::error::{ConnectionError, log_end};
 use super::reader::read_requests;
@@ -45,6 +46,7 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         listener,
         principal: Principal::anonymous(),
         credential: None,
+        chain: None,
         software: Default::default(),
         classifier: Classifier::new(role_of(shard, listener)),
         affinity: None,
@@ -167,6 +169,9 @@ async fn open_transport(
         connection.set_principal(principal);
         connection.count_authentication();
     }
+    let chain = certificate.filter(|certificates| !certificates.is_empty());
+    let chain = chain.map(|certificates| Box::new(ClientChain::new(certificates, server)));
+    connection.client_chain.replace(chain);
     Some((read_half, write_half))
 }
 

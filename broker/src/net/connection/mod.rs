@@ -24,6 +24,7 @@ use runtime::ring::Socket;
 use security::audit::one_line;
 use security::authentication::StoredCredential;
 use security::principal::{Caller, Principal};
+use security::tls::ClientChain;
 use tls::RecordError;
 
 pub(super) use self::lifecycle::resume;
@@ -65,6 +66,7 @@ pub(crate) struct Connection {
     /// Anonymous until a client certificate or SASL authenticates the connection.
     caller: RefCell<Rc<Caller>>,
     pub(super) credential: RefCell<Option<StoredCredential>>,
+    pub(super) client_chain: RefCell<Option<Box<ClientChain>>>,
     /// The deadline of the authentication in progress.
     authentication_deadline: Cell<Option<Duration>>,
     pub(crate) classifier: Classifier,
@@ -108,6 +110,7 @@ pub(super) struct Client {
     listener: usize,
     principal: Principal,
     credential: Option<StoredCredential>,
+    chain: Option<Box<ClientChain>>,
     software: (String, String),
     classifier: Classifier,
     affinity: Option<Box<Affinity>>,
@@ -134,6 +137,7 @@ impl Connection {
             heartbeating_broker: Cell::new(None),
             caller: RefCell::new(Rc::new(Caller::new(client.principal, client.peer.ip()))),
             credential: RefCell::new(client.credential),
+            client_chain: RefCell::new(client.chain),
             authentication_deadline: Cell::new(None),
             classifier: client.classifier,
             authorized_topics: AuthorizedTopics::default(),
@@ -165,6 +169,7 @@ impl Connection {
             listener: self.listener,
             principal: self.caller().principal.clone(),
             credential: self.credential.borrow().clone(),
+            chain: self.client_chain.borrow().clone(),
             software: self.client_software.borrow().clone(),
             classifier: self.classifier.clone(),
             affinity: self.affinity.borrow().clone(),

@@ -30,7 +30,7 @@ pub(crate) enum UserAction {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Delete a user's credentials; its ACLs and quotas remain
+    /// Delete a user's credentials and delegation tokens; its ACLs and quotas remain
     Delete {
         name: String,
         /// Delete only the credential of this mechanism
