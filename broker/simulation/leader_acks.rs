@@ -36,6 +36,10 @@ pub(crate) struct LeaderAcks {
 }
 
 /// The broker that gives way by its own decision if this request changes a leader.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other request comes from a leader"
+)]
 pub(crate) fn requester(request: &ControlRequest) -> Option<i32> {
     match request {
         ControlRequest::AssignReplicasToDirs(request, _) => Some(request.broker_id),

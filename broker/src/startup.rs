@@ -134,15 +134,19 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     }
     monitor.set_state(BrokerState::Stopping);
     if !fatal.is_raised() {
-        let time = settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION);
-        let deadline = clock::monotonic() + time;
-        handover::block_until_prepared(&lanes, time / 2);
-        link.controlled_shutdown(deadline.saturating_sub(clock::monotonic()).max(time / 2));
+        hand_over(&settings, &lanes, &link);
     }
     drop(watchdog);
     link.stop(stop(&lanes, threads, &relaxed_topics));
     tracing::info!("stopped");
     fatal.check()
+}
+
+fn hand_over(settings: &Settings, lanes: &Lanes<Shard>, link: &ClusterLink) {
+    let time = settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION);
+    let deadline = clock::monotonic() + time;
+    handover::block_until_prepared(lanes, time / 2);
+    link.controlled_shutdown(deadline.saturating_sub(clock::monotonic()).max(time / 2));
 }
 
 /// Other nodes can join a node that has a controller listener.

@@ -14,7 +14,7 @@ use protocol::types::Uuid;
 
 use crate::image::{
     BrokerEndpoint, BrokerImage, ChangedAt, ClusterImage, ConfigResource, FeatureRange,
-    KRAFT_VERSION, LogPosition, PartitionImage, ResourceType, TopicImage, directories,
+    KRAFT_VERSION, LogPosition, PartitionImage, ResourceType, Starting, TopicImage, directories,
     is_internal_topic,
 };
 use crate::partitions::Partitions;
@@ -93,7 +93,7 @@ pub fn after(image: &ClusterImage, records: &[MetadataRecord]) -> Result<Cluster
 /// The image with this broker registration applied.
 pub fn with_registration(image: &ClusterImage, record: &RegisterBrokerRecord) -> ClusterImage {
     let mut delta = MetadataDelta::new(image);
-    delta.register_broker(record);
+    delta.register_broker(record, false);
     delta.finish().0
 }
 
@@ -138,9 +138,11 @@ impl MetadataDelta {
         record: &MetadataRecord,
         position: LogPosition,
     ) -> Result<(), ApplyError> {
+        // All records of a snapshot have its position.
+        let is_from_log = position.offset > self.at.0;
         self.at = ChangedAt(position.offset);
         match record {
-            MetadataRecord::RegisterBroker(record) => self.register_broker(record),
+            MetadataRecord::RegisterBroker(record) => self.register_broker(record, is_from_log),
             MetadataRecord::UnregisterBroker(record) => {
                 self.find_broker(record.broker_id, record.broker_epoch)?;
                 Arc::make_mut(&mut self.image.brokers).remove(&record.broker_id);
@@ -151,7 +153,10 @@ impl MetadataDelta {
                 self.change_broker(record.id, record.epoch, |broker| broker.fenced = true)?;
             }
             MetadataRecord::UnfenceBroker(record) => {
-                self.change_broker(record.id, record.epoch, |broker| broker.fenced = false)?;
+                self.change_broker(record.id, record.epoch, |broker| {
+                    broker.fenced = false;
+                    broker.starting = Starting(false);
+                })?;
             }
             MetadataRecord::BrokerRegistrationChange(record) => self.registration_change(record)?,
             MetadataRecord::Topic(record) => self.create_topic(record)?,
@@ -248,7 +253,7 @@ impl MetadataDelta {
         (self.image, self.change)
     }
 
-    fn register_broker(&mut self, record: &RegisterBrokerRecord) {
+    fn register_broker(&mut self, record: &RegisterBrokerRecord, is_from_log: bool) {
         let endpoints = record.end_points.iter().map(|endpoint| BrokerEndpoint {
             listener: endpoint.name.clone(),
             host: endpoint.host.clone(),
@@ -271,6 +276,7 @@ impl MetadataDelta {
             in_controlled_shutdown: record.in_controlled_shutdown,
             log_dirs: record.log_dirs.clone(),
             cordoned_log_dirs: record.cordoned_log_dirs.clone(),
+            starting: Starting(is_from_log && record.fenced),
         };
         Arc::make_mut(&mut self.image.brokers).insert(broker.id, Arc::new(broker));
         self.image.racks_changed_at = self.at;
@@ -284,7 +290,7 @@ impl MetadataDelta {
         self.change_broker(record.broker_id, record.broker_epoch, |broker| {
             match record.fenced {
                 0 => {}
-                sign => broker.fenced = sign > 0,
+                sign => (broker.fenced, broker.starting) = (sign > 0, Starting(false)),
             }
             if record.in_controlled_shutdown != 0 {
                 broker.in_controlled_shutdown = true;

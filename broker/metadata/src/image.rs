@@ -265,9 +265,26 @@ pub struct BrokerImage {
     pub log_dirs: Vec<Uuid>,
     /// Directories that accept no new partitions. `None` until the broker has reported them.
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
+    pub(crate) starting: Starting,
+}
+
+/// The log has a broker's registration, and nothing that has unfenced it. A snapshot does not record this, so it is no
+/// difference between two images.
+#[derive(Clone, Copy, Debug, Eq)]
+pub(crate) struct Starting(pub(crate) bool);
+
+impl PartialEq for Starting {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl BrokerImage {
+    /// Whether it has registered, and has not been unfenced since. False if only a snapshot has the registration.
+    pub fn is_starting(&self) -> bool {
+        self.starting.0
+    }
+
     /// Whether it may lead and follow partitions.
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown

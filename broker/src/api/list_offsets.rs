@@ -286,15 +286,14 @@ async fn lookup_all(
         .enumerate()
         .filter(|(position, _)| all[*position] == Err(NEEDS_REMOTE_LOOKUP));
     let shard = Rc::clone(shard);
-    let lookup_on_owner =
-        move |(position, (id, (requested, isolation, _))): (usize, (PartitionId, Query))| {
-            let shard = Rc::clone(&shard);
-            let on_owner = move |owner| {
-                let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
-                tasks::until(deadline, Box::pin(lookup))
-            };
-            async move { (position, shard.call_owner(id, on_owner).await.ok()) }
+    let lookup_on_owner = move |(position, (id, query)): (usize, (PartitionId, Query))| {
+        let shard = Rc::clone(&shard);
+        let on_owner = move |owner| {
+            let lookup = lookup_remote(owner, id, query);
+            tasks::until(deadline, Box::pin(lookup))
         };
+        async move { (position, shard.call_owner(id, on_owner).await.ok()) }
+    };
     if all.contains(&Err(NEEDS_REMOTE_LOOKUP)) {
         for (position, found) in tasks::for_each(
             remote_queries,
@@ -313,10 +312,10 @@ async fn lookup_all(
 async fn lookup_remote(
     shard: Rc<Shard>,
     id: PartitionId,
-    timestamp: i64,
-    isolation: Isolation,
+    (requested, isolation, access): Query,
 ) -> Result<TimestampOffset, ErrorCode> {
-    let partition = shard.partition(id).await?;
+    let partition = shard.replica_in_epoch(id, access, -1).await?;
+    let timestamp = requested.timestamp;
     if timestamp >= 0 {
         return Ok(
             read::offset_for_timestamp(&shard, &partition, timestamp, isolation)

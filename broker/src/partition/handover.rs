@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+/// An election takes less than this, unless the controller fails.
+const REFUSAL_TIME: Duration = Duration::from_millis(250);
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Handover {
     /// No record at or after this offset is acknowledged before it is committed.
@@ -14,6 +17,8 @@ pub(super) struct Handover {
     since: Duration,
     /// Zero if there is no handover, and `Duration::MAX` if the broker is stopping.
     until: Duration,
+    /// Zero until the first request of this handover.
+    refuses_until: Duration,
 }
 
 impl Handover {
@@ -37,11 +42,35 @@ impl Handover {
 
     /// Begins a handover, or lets the current one last for at least `time` more.
     pub(super) fn extended(self, now: Duration, time: Duration) -> Self {
+        let until = self.until.max(now.saturating_add(time));
+        if now < self.until {
+            return Self { until, ..self };
+        }
         Self {
-            since: if now < self.until { self.since } else { now },
-            until: self.until.max(now.saturating_add(time)),
+            since: now,
+            until,
+            refuses_until: Duration::ZERO,
             ..self
         }
+    }
+
+    /// The leader asks the controller for a successor.
+    pub(super) fn requested(self, now: Duration) -> Self {
+        if self.refuses_until.is_zero() {
+            Self {
+                refuses_until: now + REFUSAL_TIME,
+                ..self
+            }
+        } else {
+            self
+        }
+    }
+
+    /// Whether the successor is about to be elected. It might get a record that is appended now, while its producer gets an
+    /// error and sends it again.
+    #[inline]
+    pub(super) fn refuses_appends(self, now: Duration) -> bool {
+        now < self.refuses_until
     }
 
     pub(super) fn duration(self, now: Duration) -> Duration {
@@ -102,6 +131,15 @@ mod tests {
         assert!(!handover.is_in_progress(4 * SECOND, || false));
         let next = handover.extended(5 * SECOND, SECOND);
         assert_eq!(next.duration(5 * SECOND), Duration::ZERO);
+    }
+
+    #[test]
+    fn only_the_first_request_of_a_handover_stops_appends() {
+        let handover = Handover::default()
+            .extended(SECOND, 9 * SECOND)
+            .requested(SECOND);
+        assert!(handover.refuses_appends(SECOND));
+        assert!(!handover.requested(2 * SECOND).refuses_appends(2 * SECOND));
     }
 
     #[test]

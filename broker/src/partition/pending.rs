@@ -53,6 +53,12 @@ impl PendingAppends {
         self.appends.reserve(appends);
     }
 
+    /// Whether an append to this partition gets `NOT_LEADER_OR_FOLLOWER` already.
+    #[inline]
+    pub(crate) fn is_too_late_for(&self, partition: &Partition) -> bool {
+        matches!(self.until, Until::Leader(_)) && partition.awaits_successor()
+    }
+
     /// Must be called right after the append, while the leader epoch is unchanged.
     #[inline]
     pub(crate) fn add(&mut self, key: usize, partition: Rc<Partition>, appended: &Appended) {
@@ -80,16 +86,20 @@ impl PendingAppends {
                 continue;
             }
             let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
+            let left = |timeout: Duration| {
+                let since = self.replicating_since.unwrap_or_else(clock::latest);
+                timeout.saturating_sub(clock::latest().saturating_sub(since))
+            };
             let waited = match self.until {
-                Until::Leader(timeout) | Until::Committed(timeout) if append.needs_commit => {
-                    let elapsed = self.replicating_since.map_or(Duration::ZERO, |since| {
-                        clock::latest().saturating_sub(since)
-                    });
-                    partition
-                        .committed(end, epoch, timeout.saturating_sub(elapsed))
-                        .await
+                Until::Committed(timeout) => partition.committed(end, epoch, left(timeout)).await,
+                Until::Leader(timeout) if append.needs_commit => {
+                    let waiting = Box::pin(partition.handed_over(end, epoch, left(timeout)));
+                    if let Err(error) = waiting.await {
+                        fail(append.key, error);
+                    }
+                    continue;
                 }
-                Until::Durable | Until::Leader(_) | Until::Committed(_) => {
+                Until::Durable | Until::Leader(_) => {
                     partition
                         .wait_for_watermark(partition.log.durable(), end, epoch)
                         .await

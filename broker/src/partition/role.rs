@@ -19,7 +19,8 @@ use super::handover::Handover;
 use super::leader_period::LeaderPeriod;
 use super::{Access, Partition, ReplicaState};
 
-/// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
+/// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, and the end of a handover
+/// wakes no produce, so they check this often.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// This broker's role for one partition.
@@ -247,6 +248,46 @@ impl Partition {
         let handover = self.role.handover.get().extended(now, time);
         self.role.handover.set(handover);
         handover.duration(now)
+    }
+
+    /// Called before a request that ends this leadership, and that may take `time` to have its effect.
+    pub(crate) fn request_successor(&self, time: Duration) {
+        let now = clock::monotonic();
+        (self.role.handover).update(|handover| handover.extended(now, time).requested(now));
+    }
+
+    /// See [`Handover::refuses_appends`].
+    #[inline]
+    pub(super) fn awaits_successor(&self) -> bool {
+        self.role.handover.get().refuses_appends(clock::latest())
+            && self.has_other_isr_member()
+            && self.is_led_here()
+    }
+
+    /// Waits for a record that was appended with `acks=1` during a handover, until it is committed or the handover has ended
+    /// without a successor.
+    pub(super) async fn handed_over(
+        &self,
+        end: i64,
+        epoch: i32,
+        timeout: Duration,
+    ) -> Result<(), ErrorCode> {
+        let deadline = clock::monotonic() + timeout;
+        loop {
+            let left = deadline.saturating_sub(clock::monotonic());
+            let committed = self.committed(end, epoch, left.min(RECHECK_INTERVAL)).await;
+            if committed != Err(ErrorCode::RequestTimedOut) {
+                return committed;
+            }
+            if self.role.period.get().has_lasted_since(epoch) && self.acknowledges_alone(end) {
+                return self
+                    .wait_for_watermark(self.log.durable(), end, epoch)
+                    .await;
+            }
+            if left <= RECHECK_INTERVAL {
+                return committed;
+            }
+        }
     }
 
     /// The offset that a follower needs to join the ISR of a leader that hands over.

@@ -23,6 +23,8 @@ use crate::shard::{ACCEPTOR, Shard};
 const WAITING_TIME: Duration = Duration::from_secs(10);
 /// For how long a request may still reach the controller, or its result this broker.
 const REQUEST_TIME: Duration = Duration::from_mins(1);
+/// The same in maintenance, which checks more often.
+const MAINTENANCE_WAITING_TIME: Duration = Duration::from_millis(200);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// A shard that has not responded this long after the deadline of a shutdown is blocked.
 const BLOCKED_AFTER: Duration = Duration::from_millis(500);
@@ -39,7 +41,8 @@ pub(super) struct Handovers {
 struct Unreplicated {
     log: LogId,
     records: i64,
-    is_readable: bool,
+    /// Waiting may still replicate them.
+    is_awaited: bool,
 }
 
 /// Prepares a request that would end this broker's leadership, and returns whether to send it now. After `wait_max` it is
@@ -55,7 +58,7 @@ pub(crate) fn prepare(shard: &Rc<Shard>, id: PartitionId, wait_max: Duration) ->
         }
         warn_of_loss(&[unreplicated]);
     }
-    partition.extend_handover(REQUEST_TIME);
+    partition.request_successor(REQUEST_TIME);
     true
 }
 
@@ -76,24 +79,40 @@ pub(crate) fn can_push(shard: &Shard, partition: &Partition) -> bool {
     lacking.all(|(follower, _)| controller::supports_handover(&image, follower))
 }
 
+fn is_silent(shard: &Shard, partition: &Partition, follower: i32) -> bool {
+    let silence = partition.with_followers(|followers, at| followers.silence_of(follower, at.now));
+    silence.flatten() > Some(2 * shard.settings.replication.fetch_wait_max)
+}
+
 /// Returns what the successors lack, and pushes it to those that do not fetch.
 fn replicate(shard: &Rc<Shard>, partition: &Rc<Partition>) -> Option<Unreplicated> {
     let lacking = lacking_successors(shard, partition);
     let records = lacking.iter().map(|(_, records)| *records).max()?;
     let is_readable = partition.state().check(Access::Read).is_ok();
-    let is_silent = |id: &i32| {
-        let silence = partition.with_followers(|followers, at| followers.silence_of(*id, at.now));
-        silence.flatten() > Some(2 * shard.settings.replication.fetch_wait_max)
-            && controller::supports_handover(&shard.image(), *id)
+    let needs_push = |id: &i32| {
+        is_silent(shard, partition, *id) && controller::supports_handover(&shard.image(), *id)
     };
-    let silent = Vec::from_iter(lacking.iter().map(|(id, _)| *id).filter(is_silent));
+    let silent = Vec::from_iter(lacking.iter().map(|(id, _)| *id).filter(needs_push));
     if is_readable && !silent.is_empty() {
         push::start(shard, partition, silent);
     }
     Some(Unreplicated {
         log: partition.log().id().clone(),
         records,
-        is_readable,
+        is_awaited: is_readable,
+    })
+}
+
+/// What an eligible replica lacks whose broker is down. It is elected if it starts before this one.
+fn lacking_in_stopped_replica(shard: &Shard, partition: &Partition) -> Option<Unreplicated> {
+    let (image, log) = (shard.image(), partition.log().id());
+    let assignment = image.partition(log.partition_id())?;
+    let lacking =
+        partition.lacking_followers(|id| assignment.isr.len() == 1 && assignment.elr.contains(&id));
+    Some(Unreplicated {
+        log: log.clone(),
+        records: lacking.into_iter().map(|(_, records)| records).max()?,
+        is_awaited: false,
     })
 }
 
@@ -144,7 +163,10 @@ pub(crate) async fn prepare_shutdown(shard: &Rc<Shard>, wait_max: Duration) {
     loop {
         let (is_ready, unreplicated) = prepare_all(shard, Duration::MAX).await;
         if is_ready || clock::monotonic() >= deadline {
-            return warn_of_loss(&unreplicated);
+            warn_of_loss(&unreplicated);
+            let shards = (0..shard.mailbox.lanes().shards()).map(|index| (index, ()));
+            on_owners(shard, shards, request_all).await;
+            return;
         }
         tasks::sleep(CHECK_INTERVAL).await;
     }
@@ -157,7 +179,7 @@ async fn prepare_all(shard: &Rc<Shard>, time: Duration) -> (bool, Vec<Unreplicat
     let shards = (0..shard.mailbox.lanes().shards()).map(|index| (index, time));
     let unreplicated = on_owners(shard, shards, prepare_shard).await;
     let is_complete = placement.is_some() && placement == shard.moves.settled_version();
-    let is_waiting = unreplicated.iter().any(|found| found.is_readable);
+    let is_waiting = unreplicated.iter().any(|found| found.is_awaited);
     (is_complete && !is_waiting, unreplicated)
 }
 
@@ -169,9 +191,17 @@ async fn prepare_shard(shard: Rc<Shard>, time: Duration) -> Vec<Unreplicated> {
     for (_, partition) in shard.partitions.all_open() {
         pieces.spend(1).await;
         partition.extend_handover(time);
-        found.extend(replicate(&shard, &partition));
+        let unreplicated = replicate(&shard, &partition);
+        found.extend(unreplicated.or_else(|| lacking_in_stopped_replica(&shard, &partition)));
     }
     found
+}
+
+async fn request_all(shard: Rc<Shard>, (): ()) -> Vec<()> {
+    for (_, partition) in shard.partitions.all_open() {
+        partition.request_successor(Duration::MAX);
+    }
+    Vec::new()
 }
 
 /// Called for a replica that leads. One that is elected while its broker stops must give way too.
@@ -192,7 +222,8 @@ fn is_in_maintenance(shard: &Shard) -> bool {
     controller::is_in_maintenance(&shard.image(), shard.settings.node_id)
 }
 
-/// Gives up every leadership that a broker outside maintenance can take, until the maintenance ends.
+/// Gives up every leadership that a broker outside maintenance can take, until the maintenance ends. That is not urgent, so
+/// a leader goes on acknowledging while it would have to wait for a follower that hangs.
 async fn run_maintenance(shard: Rc<Shard>) {
     while is_in_maintenance(&shard) && !shard.stop.is_requested() {
         let (mut ready, mut pause) = (Vec::new(), MAINTENANCE_INTERVAL);
@@ -206,9 +237,15 @@ async fn run_maintenance(shard: Rc<Shard>) {
             if !partition.is_led_here() || !image.partition(id).is_some_and(has_successor) {
                 continue;
             }
-            if prepare(&shard, id, Duration::MAX) {
+            let lacking = lacking_successors(&shard, &partition);
+            if lacking.is_empty() {
+                partition.request_successor(REQUEST_TIME);
                 ready.push(id);
-            } else {
+            } else if !lacking
+                .iter()
+                .any(|(id, _)| is_silent(&shard, &partition, *id))
+            {
+                partition.extend_handover(MAINTENANCE_WAITING_TIME);
                 pause = CHECK_INTERVAL;
             }
         }

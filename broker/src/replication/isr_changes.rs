@@ -36,6 +36,9 @@ const LAG_CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 const ELECTIONS_MAX: usize = 1_000;
 const ANY_BROKER_EPOCH: i64 = -1;
 
+/// Replicas with their broker epochs.
+type Members = Vec<(i32, i64)>;
+
 /// The partitions with an ISR change to send to the controller.
 #[derive(Debug, Default)]
 pub(crate) struct IsrChanges {
@@ -99,7 +102,7 @@ pub(super) async fn request_successors(shard: &Shard, ids: &[PartitionId]) {
     }
 }
 
-fn proposed_members(followers: &Followers) -> Option<Vec<(i32, i64)>> {
+fn proposed_members(followers: &Followers) -> Option<Members> {
     let with_epoch = |id: &i32| (*id, followers.proposed_broker_epoch(*id));
     Some(followers.proposed_isr()?.iter().map(with_epoch).collect())
 }
@@ -108,7 +111,7 @@ fn proposed_members(followers: &Followers) -> Option<Vec<(i32, i64)>> {
 fn request(
     shard: &Shard,
     queued: &BTreeSet<PartitionId>,
-    members_of: fn(&Followers) -> Option<Vec<(i32, i64)>>,
+    members_of: fn(&Followers) -> Option<Members>,
 ) -> AlterPartitionRequest {
     let node_id = shard.settings.node_id;
     let own_epoch = shard.broker_epoch;

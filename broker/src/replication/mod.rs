@@ -63,6 +63,9 @@ pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &I
     if change.initial {
         lost_records::find(shard);
     }
+    if change.brokers_changed {
+        shard.replication.lost_records.brokers_changed();
+    }
     if change.initial || !change.configs_changed.is_empty() {
         handover::check_maintenance(shard);
     }

@@ -283,7 +283,7 @@ impl Fetcher {
                 lag,
             }) => {
                 shard.stalls.clear(StallKind::Replication, id);
-                shard.replication.lost_records.forget(id);
+                shard.replication.lost_records.followed(id, lag <= 0);
                 let mut plan = self.plan.borrow_mut();
                 plan.written(id, request, position);
                 plan.set_caught_up(id, lag <= 0);

@@ -3,11 +3,10 @@
 import contextlib
 import signal
 
-import pytest
-
-from harness import KIB, TIMEOUT, Admin, topologies, wait_until
+from harness import KIB, TIMEOUT, Admin, lifecycle, topologies, wait_until
 from harness.leader_acks import LeaderAcks
 from harness.partition_state import leader_id
+from harness.waiting import assert_holds
 
 REQUEST_TIMED_OUT = 7
 # More than the fetches of a paused follower can have in flight.
@@ -30,30 +29,38 @@ def paused(nodes):
         yield
 
 
-def begin_shutdown(leader):
-    leader.process.send_signal(signal.SIGTERM)
-
-
-def begin_maintenance(leader):
-    Admin([leader]).alter_brokers({"millrace.maintenance.brokers": leader.id})
-
-
-@pytest.mark.parametrize("begin", [begin_shutdown, begin_maintenance])
-def test_a_leader_gives_way_when_its_followers_have_what_it_has_acknowledged(cluster, begin):
+def test_a_shutdown_waits_until_the_followers_have_what_was_acknowledged(cluster):
     leader, *followers = start(cluster, {"millrace.shutdown.timeout.ms": 600_000})
     records = LeaderAcks("t", 100 * KIB)
-    if begin is begin_shutdown:
-        leader.expect_exit(0)
+    leader.expect_exit(0)
     with paused(followers), leader.connect() as connection:
         records.write_all(leader, RECORDS)
-        begin(leader)
+        leader.process.send_signal(signal.SIGTERM)
         error = wait_until(lambda: records.write(connection, timeout=0.1), "the leader stops acknowledging")
         assert error == REQUEST_TIMED_OUT
-    wait_until(lambda: leader_id(followers[0], "t") != leader.id, "another broker leads")
-    if begin is begin_shutdown:
-        assert leader.status_at_end(TIMEOUT) == 0
+    assert leader.status_at_end(TIMEOUT) == 0
     records.assert_survive(Admin(followers))
     assert not leader.log_lines(LOSS_WARNING)
+
+
+def test_a_broker_in_maintenance_serves_until_its_followers_have_what_was_acknowledged(cluster):
+    leader, *followers = start(cluster)
+    records = LeaderAcks("t", 100 * KIB)
+    with paused(followers), leader.connect() as connection:
+        records.write_all(leader, RECORDS)
+        Admin([leader]).alter_brokers({"millrace.maintenance.brokers": leader.id})
+        assert_holds(lambda: records.write(connection) == 0, "the leader acknowledges", 3)
+    wait_until(lambda: leader_id(followers[0], "t") != leader.id, "another broker leads")
+    records.assert_survive(Admin(followers))
+    assert not leader.log_lines(LOSS_WARNING)
+
+
+def test_the_last_leader_warns_of_what_a_stopped_eligible_replica_lacks(cluster):
+    leader, *followers = start(cluster, topologies.MIN_ISR_2)
+    lifecycle.stop(*followers)
+    LeaderAcks("t").write_all(leader, RECORDS)
+    leader.stop()
+    assert leader.log_lines(f"{LOSS_WARNING}.* records={RECORDS} ")
 
 
 def test_a_shutdown_waits_a_bounded_time_and_the_loss_is_logged_with_its_count(cluster):

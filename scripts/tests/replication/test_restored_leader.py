@@ -1,10 +1,11 @@
 """The last leader of a partition starts with an old copy of its files, and truncates no running replica."""
 
 import shutil
+import time
 
 import pytest
 
-from harness import Admin, batches, lifecycle, record_batch, topologies, wait_until
+from harness import MIB, Admin, batches, lifecycle, record_batch, tiering, topologies, wait_until
 from harness.partition_state import leader_id, wait_for_checkpoint, wait_until_leaderless
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -12,11 +13,11 @@ OLD = [f"old-{number}".encode() for number in range(10)]
 NEW = [f"new-{number}".encode() for number in range(90)]
 
 
-def start(cluster):
+def start(cluster, settings=None, configs=None):
     """Broker 4 has no replica, and shows the metadata while the others are down."""
-    *replicas, witness = topologies.start_brokers(cluster, 4, topologies.MIN_ISR_2)
+    *replicas, witness = topologies.start_brokers(cluster, 4, {**topologies.MIN_ISR_2, **(settings or {})})
     cluster.admin = Admin([witness, *replicas])
-    cluster.admin.create_topic("t", assignment=[[1, 2, 3]])
+    cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=configs)
     produce(cluster, OLD)
     return replicas
 
@@ -77,16 +78,59 @@ def test_a_restored_leader_copies_what_the_others_have(cluster):
 
 
 @pytest.mark.long
-def test_a_backup_that_ends_before_the_log_start_offset_of_the_others(cluster):
+@pytest.mark.parametrize("deleted", [5, 40, 100])
+def test_what_the_others_have_deleted_stays_deleted(cluster, deleted):
     *others, last = start(cluster)
     backup = back_up(last)
     produce(cluster, NEW)
-    deletion = {"name": "t", "partitions": [{"partition_index": 0, "offset": 40}]}
+    deletion = {"name": "t", "partitions": [{"partition_index": 0, "offset": deleted}]}
     with cluster.admin.leader("t").connect() as connection:
         connection.checked_call("DeleteRecords", 2, {"topics": [deletion], "timeout_ms": 30_000})
     crash_all_and_restore(cluster, last, others, backup)
     start_restored_first(cluster, last, others)
-    assert values_of(cluster, 40) == (OLD + NEW)[40:]
+    assert (cluster.admin.start_offsets("t"), cluster.admin.end_offsets("t")) == ({0: deleted}, {0: 100})
+    assert values_of(cluster, deleted) == (OLD + NEW)[deleted:]
+
+
+@pytest.mark.long
+def test_a_backup_that_ends_in_what_the_others_have_only_in_the_remote_tier(cluster):
+    root = cluster.directory / "tier"
+    root.mkdir(parents=True)
+    tier = {
+        "rsm.config.storage.backend.class": f"{tiering.PLUGIN}.storage.filesystem.FileSystemStorage",
+        "rsm.config.storage.root": root,
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 3,
+    }
+    *others, last = start(cluster, tiering.SETTINGS | tier, tiering.TIERED)
+    backup = back_up(last)
+    cluster.fill("t", 8 * MIB, 10_000)
+    first_segments = [node.data / "t-0" / f"{0:020}.log" for node in others]
+    wait_until(lambda: not any(file.exists() for file in first_segments), "local segments are deleted")
+    end_offsets = cluster.admin.end_offsets("t")
+    crash_all_and_restore(cluster, last, others, backup)
+    start_restored_first(cluster, last, others)
+    assert cluster.admin.end_offsets("t") == end_offsets
+
+
+@pytest.mark.long
+def test_a_restored_leader_waits_for_a_broker_that_starts_slowly(cluster):
+    dead, slow, last = start(cluster, {"broker.session.timeout.ms": 4000})
+    backup = back_up(last)
+    produce(cluster, NEW)
+    crash_all_and_restore(cluster, last, [dead, slow], backup)
+    lifecycle.start(last)
+    witness = cluster.node(4)
+    registrations = len(witness.log_lines(f"broker registered broker={slow.id} "))
+    slow.spawn()
+    wait_until(
+        lambda: len(witness.log_lines(f"broker registered broker={slow.id} ")) > registrations,
+        "the broker registers",
+        backoff=0.001,
+    )
+    with slow.paused():
+        time.sleep(12)
+    cluster.admin.wait_for_isr("t", {slow.id, last.id})
+    assert values_of(cluster) == OLD + NEW
 
 
 @pytest.mark.long

@@ -80,7 +80,7 @@ pub(super) fn append_all(
             error_code,
             appended,
         };
-        match append.run(shard, partition.take(), body, now_ms) {
+        match append.run(shard, partition.take(), body, now_ms, pending) {
             Ok((partition, appended)) => {
                 let records = append.batch.header.records_count.unsigned_abs().into();
                 sums.add(append.id.topic_id, [1, records, append.bytes() as u64]);
@@ -166,8 +166,12 @@ impl Append {
         open: Option<Rc<Partition>>,
         body: &[u8],
         now_ms: i64,
+        pending: &PendingAppends,
     ) -> Result<(Rc<Partition>, Appended), ErrorCode> {
         let partition = shard.check_access(self.id, open, Access::Produce)?;
+        if pending.is_too_late_for(&partition) {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
         let producer = self.producer();
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
         self.check_first_batch(shard, &partition)?;

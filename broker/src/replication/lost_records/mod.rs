@@ -10,8 +10,9 @@
 mod offers;
 mod rules;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub(super) struct LostRecords {
     pending: RefCell<BTreeMap<PartitionId, Pending>>,
     copying: RefCell<BTreeSet<PartitionId>>,
     copy_ended: Event,
+    broker_changes: Cell<u64>,
+    changed: Event,
     outages: Outages,
     turns: Semaphore,
 }
@@ -61,6 +64,8 @@ impl Default for LostRecords {
             pending: RefCell::default(),
             copying: RefCell::default(),
             copy_ended: Event::default(),
+            broker_changes: Cell::default(),
+            changed: Event::default(),
             outages: Outages::default(),
             turns: Semaphore::new(PARTITIONS_AT_ONCE),
         }
@@ -68,8 +73,22 @@ impl Default for LostRecords {
 }
 
 impl LostRecords {
-    pub(super) fn forget(&self, id: PartitionId) {
+    fn forget(&self, id: PartitionId) {
         self.pending.borrow_mut().remove(&id);
+    }
+
+    /// The replica has appended a response of a leader, so only the ISR or an unclean election can make it the next one.
+    pub(super) fn followed(&self, id: PartitionId, is_caught_up: bool) {
+        if is_caught_up {
+            self.forget(id);
+        } else if let Some(replica) = self.pending.borrow_mut().get_mut(&id) {
+            replica.has_lost_memory = false;
+        }
+    }
+
+    pub(super) fn brokers_changed(&self) {
+        self.broker_changes.update(|count| count + 1);
+        self.changed.notify();
     }
 }
 
@@ -189,6 +208,7 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
         failing_since: BTreeMap::new(),
     };
     while let Some(partition) = elected(&shard, id) {
+        let broker_changes = state.broker_changes.get();
         let copied = Box::pin(copy.run(&partition)).await;
         let Some(current) = elected(&shard, id) else {
             break;
@@ -209,7 +229,11 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
             cause: &cause,
         };
         let backoff = shard.stalls.report(StallKind::Repair, id, detail);
-        tasks::sleep(backoff.min(BACKOFF_MAX)).await;
+        let changed = state
+            .changed
+            .until(|| state.broker_changes.get() != broker_changes);
+        let (Ok(()) | Err(tasks::Elapsed)) =
+            tasks::timeout(backoff.min(BACKOFF_MAX), changed).await;
     }
     state.copying.borrow_mut().remove(&id);
     state.copy_ended.notify();
@@ -224,26 +248,32 @@ struct RecordCopy<'a> {
 }
 
 impl RecordCopy<'_> {
-    /// Returns the first peer that fails and is still waited for.
+    /// Returns a peer that fails and is still waited for.
     async fn run(&mut self, partition: &Rc<Partition>) -> Result<(), (i32, PeerError)> {
         let _turn = self.shard.replication.lost_records.turns.acquire(1).await;
         let (log, mut peers) = (partition.log(), peers_of(self.shard, self.id));
         let (from, mut given_up) = (log.end_offset(), Vec::new());
-        // Their failures are known without a request, so the others are not asked in vain.
+        // The fenced ones first, so that the others are not asked in vain.
         peers.sort_by_key(|peer| self.shard.image().is_active(*peer));
         loop {
-            match self.step(partition, &peers).await {
-                Ok(ControlFlow::Continue(())) => {}
+            let failures = match self.step(partition, &peers).await {
+                Ok(ControlFlow::Continue(())) => continue,
                 Ok(ControlFlow::Break(())) => break,
-                Err((peer, error)) if self.gives_up(peer, &error) => {
-                    peers.retain(|other| *other != peer);
-                    given_up.push((peer, error));
-                }
-                Err(failed) => return Err(failed),
+                Err(failures) => failures,
+            };
+            let (dropped, mut awaited): (Vec<_>, Vec<_>) =
+                (failures.into_iter()).partition(|(peer, error)| self.gives_up(*peer, error));
+            if let Some(failure) = awaited.pop() {
+                return Err(failure);
             }
+            peers.retain(|peer| dropped.iter().all(|(other, _)| other != peer));
+            given_up.extend(dropped);
         }
         for (peer, error) in given_up {
-            let is_usual = matches!(error.failure, Failure::Down | Failure::Offline);
+            let is_usual = matches!(
+                error.failure,
+                Failure::Down | Failure::Listening | Failure::Offline
+            );
             if !is_usual || risk(self.shard, self.id) == Risk::Crash {
                 tracing::warn!(partition = %log.id(), peer, "unclean leader election without the records of a replica: {}", error.cause);
             }
@@ -271,21 +301,26 @@ impl RecordCopy<'_> {
             || is_dismissed(shard, id, peer)
     }
 
-    /// Applies the best offer of these peers.
+    /// Applies the best offer of these peers, unless some of them fail.
     async fn step(
         &mut self,
         partition: &Rc<Partition>,
         peers: &[i32],
-    ) -> Result<ControlFlow<()>, (i32, PeerError)> {
+    ) -> Result<ControlFlow<()>, Vec<(i32, PeerError)>> {
         let before = position(partition);
-        let mut offers = Vec::new();
+        let (mut offers, mut failures) = (Vec::new(), Vec::new());
         for &peer in peers {
-            let offer = offers::request(self.shard, partition, peer, before).await;
-            offers.extend(
-                offer
-                    .map_err(|error| (peer, error))?
-                    .map(|offer| (peer, offer)),
-            );
+            if !failures.is_empty() && self.shard.image().is_active(peer) {
+                break;
+            }
+            match offers::request(self.shard, partition, peer, before).await {
+                Ok(Some(offer)) => offers.push((peer, offer)),
+                Ok(None) => drop(self.failing_since.remove(&peer)),
+                Err(error) => failures.push((peer, error)),
+            }
+        }
+        if !failures.is_empty() {
+            return Err(failures);
         }
         // A restart drops records that the other peers may still have.
         let rank =
@@ -293,13 +328,17 @@ impl RecordCopy<'_> {
         let Some((peer, offer)) = offers.into_iter().max_by_key(rank) else {
             return Ok(ControlFlow::Break(()));
         };
-        let rejected = |cause: String| (peer, PeerError::new(Failure::Rejected, cause));
+        let failed = |failure, cause: &dyn Display| vec![(peer, PeerError::new(failure, cause))];
         if position(partition) != before || elected(self.shard, self.id).is_none() {
-            return Err(rejected("the leader epoch has changed".to_owned()));
+            return Err(failed(Failure::Behind, &"the leader epoch has changed"));
         }
         let applied = apply_one(self.shard, self.id, partition, offer.change).await;
-        applied.map_err(|error| rejected(format!("{error:#}")))?;
+        applied.map_err(|error| failed(Failure::Rejected, &error))?;
         self.failing_since.remove(&peer);
+        // A full disk can keep the log start offset from moving.
+        if position(partition) == before {
+            return Ok(ControlFlow::Break(()));
+        }
         Ok(ControlFlow::Continue(()))
     }
 }

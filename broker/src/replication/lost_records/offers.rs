@@ -55,26 +55,62 @@ impl PeerError {
     }
 }
 
-/// The brokers that do not respond, each with the time of the next attempt. Thousands of partitions share one timeout.
+/// What the metadata says about a broker.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct BrokerState {
+    is_active: bool,
+    is_starting: bool,
+}
+
+impl BrokerState {
+    fn of(shard: &Shard, id: i32) -> Self {
+        let image = shard.image();
+        Self {
+            is_active: image.is_active(id),
+            is_starting: image
+                .brokers
+                .get(&id)
+                .is_some_and(|broker| broker.is_starting()),
+        }
+    }
+}
+
+struct Outage {
+    state: BrokerState,
+    error: PeerError,
+    retry_at: Duration,
+}
+
+/// The brokers that do not respond. Thousands of partitions share one timeout.
 #[derive(Default)]
-pub(super) struct Outages(RefCell<BTreeMap<i32, (PeerError, Duration)>>);
+pub(super) struct Outages(RefCell<BTreeMap<i32, Outage>>);
 
 impl Outages {
-    fn current(&self, peer: i32, is_active: bool) -> Option<PeerError> {
+    fn current(&self, peer: i32, state: BrokerState) -> Option<PeerError> {
         let outages = self.0.borrow();
-        let (error, retry_at) = outages.get(&peer)?;
-        let still_applies = is_active == (error.failure == Failure::Silent);
-        (still_applies && clock::monotonic() < *retry_at).then(|| error.clone())
+        let outage = outages.get(&peer)?;
+        (outage.state == state && clock::monotonic() < outage.retry_at)
+            .then(|| outage.error.clone())
     }
 
-    fn record(&self, peer: i32, mut error: PeerError, began: Duration) -> PeerError {
+    fn record(
+        &self,
+        peer: i32,
+        state: BrokerState,
+        mut error: PeerError,
+        began: Duration,
+    ) -> PeerError {
         let (mut outages, now) = (self.0.borrow_mut(), clock::monotonic());
-        let earlier = outages.get(&peer).filter(|(earlier, retry_at)| {
-            earlier.failure == error.failure && began < *retry_at + rules::WAIT_MAX
+        let earlier = outages.get(&peer).filter(|earlier| {
+            earlier.error.failure == error.failure && began < earlier.retry_at + rules::WAIT_MAX
         });
-        error.since = earlier.map_or(Some(began), |(earlier, _)| earlier.since);
-        let retry_at = now + now.saturating_sub(began) + RETRY_PAUSE;
-        outages.insert(peer, (error.clone(), retry_at));
+        error.since = earlier.map_or(Some(began), |earlier| earlier.error.since);
+        let outage = Outage {
+            state,
+            error: error.clone(),
+            retry_at: now + now.saturating_sub(began) + RETRY_PAUSE,
+        };
+        outages.insert(peer, outage);
         error
     }
 }
@@ -87,8 +123,8 @@ pub(super) async fn request(
     own: Position,
 ) -> Result<Option<Offer>, PeerError> {
     let outages = &shard.replication.lost_records.outages;
-    let is_active = || shard.image().is_active(peer);
-    if let Some(error) = outages.current(peer, is_active()) {
+    let state = BrokerState::of(shard, peer);
+    if let Some(error) = outages.current(peer, state) {
         return Err(error);
     }
     let began = clock::monotonic();
@@ -98,22 +134,29 @@ pub(super) async fn request(
         peer,
         own,
     };
-    let offer = if is_active() {
+    let offer = if state.is_active {
         let fenced = async {
-            while is_active() {
+            while shard.image().is_active(peer) {
                 tasks::sleep(FENCING_CHECK_INTERVAL).await;
             }
             Err(PeerError::silent("the broker was fenced"))
         };
         future::or(replica.offer(), fenced).await
-    } else if peers::is_listening(shard, peer).await {
+    } else if !peers::is_listening(shard, peer).await {
+        Err(PeerError::new(Failure::Down, "the broker is fenced"))
+    } else if state.is_starting {
         Err(PeerError::new(Failure::Starting, "the broker is starting"))
     } else {
-        Err(PeerError::new(Failure::Down, "the broker is fenced"))
+        Err(PeerError::new(Failure::Listening, "the broker is fenced"))
     };
     match offer {
-        Err(error) if !matches!(error.failure, Failure::Offline | Failure::Rejected) => {
-            Err(outages.record(peer, error, began))
+        Err(error)
+            if !matches!(
+                error.failure,
+                Failure::Behind | Failure::Offline | Failure::Rejected
+            ) =>
+        {
+            Err(outages.record(peer, state, error, began))
         }
         responded => {
             outages.0.borrow_mut().remove(&peer);
@@ -133,10 +176,7 @@ impl PeerReplica<'_> {
     async fn offer(&self) -> Result<Option<Offer>, PeerError> {
         let data = self.fetch(self.own.end_offset, self.own.last_epoch).await?;
         match classify(&data) {
-            FetchAction::Append => Ok(first_epoch(&data).map(|epoch| Offer {
-                epoch,
-                change: Change::Append(Fetched::without_offsets(data.records.unwrap_or_default())),
-            })),
+            FetchAction::Append => Ok(self.continuation(data)),
             FetchAction::Truncate { epoch, end_offset } => {
                 let own_end = self.partition.log().end_offset_for_epoch(epoch);
                 let offset = truncation_offset(own_end, epoch, end_offset, self.own.end_offset);
@@ -145,8 +185,10 @@ impl PeerReplica<'_> {
             action @ (FetchAction::OutOfRange | FetchAction::Tiered) => {
                 Box::pin(self.restart(action)).await
             }
-            FetchAction::RetrySoon | FetchAction::BackOff => {
-                let failure = if data.error_code == ErrorCode::KafkaStorageError.code() {
+            action @ (FetchAction::RetrySoon | FetchAction::BackOff) => {
+                let failure = if action == FetchAction::RetrySoon {
+                    Failure::Behind
+                } else if data.error_code == ErrorCode::KafkaStorageError.code() {
                     Failure::Offline
                 } else {
                     Failure::Rejected
@@ -155,6 +197,19 @@ impl PeerReplica<'_> {
                 Err(PeerError::new(failure, cause))
             }
         }
+    }
+
+    /// The peer's offsets apply too, so that records which it has deleted do not return.
+    fn continuation(&self, data: PartitionData) -> Option<Offer> {
+        let has_deleted = data.log_start_offset > self.own.start_offset;
+        let epoch = first_epoch(&data).or(has_deleted.then_some(-1))?;
+        let fetched = Fetched {
+            high_watermark: data.high_watermark,
+            log_start_offset: data.log_start_offset,
+            ..Fetched::without_offsets(data.records.unwrap_or_default())
+        };
+        let change = Change::Append(fetched);
+        Some(Offer { epoch, change })
     }
 
     /// For a peer whose log differs from `offset` on. A backup may have records that its broker has truncated since.
@@ -190,11 +245,20 @@ impl PeerReplica<'_> {
         let (start, change) = match found.map_err(PeerError::silent)? {
             Some(change @ Change::Restart(start)) => (start, change),
             Some(change @ Change::RestartFromTier(tier)) => (tier.earliest_local, change),
+            None if action == FetchAction::Tiered => {
+                return Err(PeerError::new(
+                    Failure::Rejected,
+                    "it does not list its tiered offsets",
+                ));
+            }
             Some(_) | None => return Ok(None),
         };
-        let epoch = first_epoch(&self.fetch(start, -1).await?);
-        let epoch = epoch.filter(|epoch| *epoch >= self.own.last_epoch);
-        Ok(epoch.map(|epoch| Offer { epoch, change }))
+        let data = self.fetch(start, self.own.last_epoch).await?;
+        let epoch = self.own.last_epoch;
+        // Then an unclean election has replaced the records of this peer.
+        let is_older =
+            matches!(classify(&data), FetchAction::Truncate { epoch: its, .. } if its < epoch);
+        Ok((!is_older).then_some(Offer { epoch, change }))
     }
 
     /// A `last_fetched_epoch` of -1 skips the check for divergence.

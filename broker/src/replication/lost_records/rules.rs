@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use crate::replication::plan::Position;
 
-/// Brokers that start together are not ready together.
+/// For a peer that is not waited for without a limit.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(10);
+/// Brokers that start together register within this time.
+const REGISTRATION_WAIT: Duration = Duration::from_secs(1);
 
 /// What the replica may have lost while its broker was down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,10 +25,14 @@ pub(super) enum Risk {
 pub(super) enum Failure {
     /// It is fenced, and nothing listens at its address.
     Down,
-    /// It is fenced, but its process has opened its port.
+    /// It is fenced, but its port is open: it hangs, or a new process has yet to register.
+    Listening,
+    /// It has registered, and its port is open.
     Starting,
     /// It is not fenced, and does not respond.
     Silent,
+    /// It has not applied the metadata of this leader epoch yet.
+    Behind,
     /// Its log has failed or cannot be opened, so it would not truncate either.
     Offline,
     /// Any other error, or records that cannot be appended.
@@ -42,11 +48,15 @@ pub(super) fn gives_up(
 ) -> bool {
     let has_timed_out = time >= WAIT_MAX;
     match (risk, failure) {
-        (Risk::Crash, _) | (Risk::Restore, Failure::Silent) => {
+        (Risk::Crash, _)
+        | (Risk::Restore, Failure::Starting | Failure::Silent | Failure::Behind) => {
             has_timed_out && allows_unclean_election
         }
         (_, Failure::Down | Failure::Offline) => true,
-        (_, Failure::Starting | Failure::Silent | Failure::Rejected) => has_timed_out,
+        (_, Failure::Listening) => time >= REGISTRATION_WAIT,
+        (_, Failure::Starting | Failure::Silent | Failure::Behind | Failure::Rejected) => {
+            has_timed_out
+        }
     }
 }
 
@@ -72,8 +82,8 @@ mod tests {
         let after = |failure, time| gives_up(Risk::Restore, failure, time, false);
         assert!(after(Failure::Down, Duration::ZERO));
         assert!(after(Failure::Offline, Duration::ZERO));
-        assert!(!after(Failure::Starting, Duration::ZERO));
-        assert!(after(Failure::Starting, WAIT_MAX));
+        assert!(after(Failure::Listening, REGISTRATION_WAIT));
+        assert!(!after(Failure::Starting, Duration::MAX));
         assert!(!after(Failure::Silent, Duration::MAX));
         assert!(gives_up(Risk::None, Failure::Silent, WAIT_MAX, false));
     }

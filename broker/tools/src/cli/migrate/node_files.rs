@@ -138,7 +138,7 @@ impl NodeFile {
 
     /// The command that formats the node, if its file is in `directory`.
     pub(super) fn format_command(&self, directory: Option<&Path>) -> String {
-        let file = directory.unwrap_or(Path::new("")).join(self.name());
+        let file = directory.unwrap_or_else(|| Path::new("")).join(self.name());
         // The file has the cluster id.
         let joins = self.role == "controller" && !self.values.contains_key(VOTERS);
         let option = joins.then(|| String::from("--no-initial-controllers"));
