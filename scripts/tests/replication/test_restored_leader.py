@@ -108,8 +108,10 @@ def test_a_backup_that_ends_in_what_the_others_have_only_in_the_remote_tier(clus
     wait_until(lambda: not any(file.exists() for file in first_segments), "local segments are deleted")
     end_offsets = cluster.admin.end_offsets("t")
     crash_all_and_restore(cluster, last, others, backup)
-    start_restored_first(cluster, last, others)
+    lifecycle.start(*others)
+    lifecycle.start(last)
     assert cluster.admin.end_offsets("t") == end_offsets
+    assert last.log_lines("restarted log after a remote segment")
 
 
 @pytest.mark.long

@@ -291,7 +291,7 @@ impl RecordCopy<'_> {
         };
         let log = partition.log();
         // A failure of this broker's disk is no reason to give up the peer, whereas corrupt records are.
-        if error.failure == Failure::Rejected && (log.has_failed() || log.store().is_disk_full()) {
+        if error.failure == Failure::Ahead && (log.has_failed() || log.store().is_disk_full()) {
             return false;
         }
         let since = (error.since).unwrap_or_else(|| *self.failing_since.entry(peer).or_insert(now));
@@ -333,7 +333,7 @@ impl RecordCopy<'_> {
             return Err(failed(Failure::Behind, &"the leader epoch has changed"));
         }
         let applied = apply_one(self.shard, self.id, partition, offer.change).await;
-        applied.map_err(|error| failed(Failure::Rejected, &error))?;
+        applied.map_err(|error| failed(Failure::Ahead, &error))?;
         self.failing_since.remove(&peer);
         // A full disk can keep the log start offset from moving.
         if position(partition) == before {

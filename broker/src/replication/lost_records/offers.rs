@@ -150,12 +150,7 @@ pub(super) async fn request(
         Err(PeerError::new(Failure::Listening, "the broker is fenced"))
     };
     match offer {
-        Err(error)
-            if !matches!(
-                error.failure,
-                Failure::Behind | Failure::Offline | Failure::Rejected
-            ) =>
-        {
+        Err(error) if error.failure.is_of_broker() => {
             Err(outages.record(peer, state, error, began))
         }
         responded => {
@@ -247,7 +242,7 @@ impl PeerReplica<'_> {
             Some(change @ Change::RestartFromTier(tier)) => (tier.earliest_local, change),
             None if action == FetchAction::Tiered => {
                 return Err(PeerError::new(
-                    Failure::Rejected,
+                    Failure::Ahead,
                     "it does not list its tiered offsets",
                 ));
             }

@@ -35,8 +35,20 @@ pub(super) enum Failure {
     Behind,
     /// Its log has failed or cannot be opened, so it would not truncate either.
     Offline,
-    /// Any other error, or records that cannot be appended.
+    /// It has more records, but copying them fails.
+    Ahead,
+    /// Any other error, which may be permanent and says nothing about its records.
     Rejected,
+}
+
+impl Failure {
+    /// Whether it applies to all partitions of the peer.
+    pub(super) fn is_of_broker(self) -> bool {
+        matches!(
+            self,
+            Self::Down | Self::Listening | Self::Starting | Self::Silent
+        )
+    }
 }
 
 /// Whether the leader goes on without a peer that has had this failure for `time`.
@@ -48,15 +60,10 @@ pub(super) fn gives_up(
 ) -> bool {
     let has_timed_out = time >= WAIT_MAX;
     match (risk, failure) {
-        (Risk::Crash, _)
-        | (Risk::Restore, Failure::Starting | Failure::Silent | Failure::Behind) => {
-            has_timed_out && allows_unclean_election
-        }
-        (_, Failure::Down | Failure::Offline) => true,
-        (_, Failure::Listening) => time >= REGISTRATION_WAIT,
-        (_, Failure::Starting | Failure::Silent | Failure::Behind | Failure::Rejected) => {
-            has_timed_out
-        }
+        (Risk::None | Risk::Restore, Failure::Down | Failure::Offline) => true,
+        (Risk::None | Risk::Restore, Failure::Listening) => time >= REGISTRATION_WAIT,
+        (Risk::None, _) | (Risk::Restore, Failure::Rejected) => has_timed_out,
+        (Risk::Restore | Risk::Crash, _) => has_timed_out && allows_unclean_election,
     }
 }
 
