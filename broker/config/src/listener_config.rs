@@ -124,6 +124,12 @@ impl<'a> ListenerConfig<'a> {
     }
 }
 
+/// For the settings of OAUTHBEARER.
+pub fn accepts_unsigned_tokens(config: &ListenerConfig<'_>) -> bool {
+    let handler = config.text("sasl.server.callback.handler.class");
+    handler.is_empty() || handler.contains("Unsecured")
+}
+
 /// Whether the settings of OAUTHBEARER neither name the issuer of signed tokens nor confirm that any is accepted.
 pub fn lacks_issuer(settings: &ListenerConfig<'_>) -> bool {
     let allows_any = settings.text("sasl.oauthbearer.allow.unverified.issuer");

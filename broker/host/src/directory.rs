@@ -72,7 +72,7 @@ impl DirectoryLock {
             tracing::warn!(
                 path = %directory.display(),
                 %error,
-                "other users of this machine can list the data directory; run chmod o-rwx on it as its owner"
+                "other users of this machine can list the data directory; give it to this user with chown, and restart"
             );
         }
         file.set_len(0).map_err(unusable)?;

@@ -114,6 +114,7 @@ async fn resolve_patterns(
         shard: &shard,
         caller: &caller,
         key: ApiKey::ConsumerGroupHeartbeat,
+        is_controller_listener: false,
     };
     let image = shard.image();
     let mut pieces = shard.long_work.pieces();

@@ -291,6 +291,7 @@ impl Call {
             shard: &self.connection.shard,
             caller: &self.caller,
             key: self.key,
+            is_controller_listener: self.connection.is_controller_listener(),
         }
     }
 

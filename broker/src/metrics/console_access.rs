@@ -26,7 +26,7 @@ use security::{ListenerSecurity, Security};
 
 pub(super) type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
 
-pub(super) const NEEDS_HTTPS: &str = "the listener uses TLS or SASL, so other hosts need HTTPS: set millrace.http.tls=true \
+pub(super) const NEEDS_HTTPS: &str = "the listener uses TLS or SASL, so other hosts need HTTPS: with a TLS listener, set millrace.http.tls=true \
                                       and use https://, or set millrace.console.allow.plaintext=true behind a proxy \
                                       that terminates TLS";
 

@@ -99,6 +99,7 @@ fn owners(connection: &Connection, frame: &Frame) -> Option<Vec<usize>> {
         shard,
         caller: &connection.caller(),
         key: ApiKey::Fetch,
+        is_controller_listener: connection.is_controller_listener(),
     };
     if request.replica_id < 0 || !authorizer.is_allowed_on_cluster(Operation::ClusterAction) {
         return None;

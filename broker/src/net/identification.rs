@@ -51,6 +51,7 @@ pub(crate) fn identify(connection: &Connection, frame: &Frame) -> Option<Identit
         shard,
         caller: &connection.caller(),
         key,
+        is_controller_listener: connection.is_controller_listener(),
     };
     if has_node_id && authorizer.is_allowed_on_cluster(Operation::ClusterAction) {
         if let Some(stream) = connection.socket.stream()

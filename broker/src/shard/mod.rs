@@ -9,6 +9,7 @@ mod caches;
 pub(crate) mod computing;
 pub(crate) mod connection_counts;
 pub(crate) mod conversion_memory;
+mod deleted_names;
 pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
 #[cfg(test)]
@@ -78,6 +79,7 @@ use crate::replication::{self, Replication};
 use crate::shard::append_order::AppendOrder;
 use crate::shard::computing::Computing;
 use crate::shard::connection_counts::ConnectionLimits;
+use crate::shard::deleted_names::DeletedNames;
 use crate::shard::fetches::Fetches;
 use crate::shard::image::ShardImage;
 use crate::shard::long_work::LongWork;
@@ -113,6 +115,7 @@ pub(crate) struct Shard {
     pub(crate) mailbox: Rc<Mailbox<Self>>,
     pub(crate) append_order: AppendOrder,
     pub(crate) refused_first_batches: RefCell<RefusedFirstBatches>,
+    pub(crate) deleted_names: RefCell<DeletedNames>,
     pub(crate) long_work: LongWork,
     pub(crate) clients: Clients,
     pub(crate) fetches: Fetches,
@@ -201,6 +204,7 @@ impl Shard {
             mailbox: parts.mailbox,
             append_order: Default::default(),
             refused_first_batches: Default::default(),
+            deleted_names: RefCell::default(),
             long_work: Default::default(),
             clients: Clients::new(&settings, shards, parts.security),
             fetches: Fetches::new(&settings, index, shards),
@@ -370,6 +374,9 @@ impl Shard {
         fetches::image_changed(self, change);
         coordinator_runtime::group::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted, &placement_before);
+        self.deleted_names
+            .borrow_mut()
+            .add(&change.topics_deleted, runtime::clock::latest());
         if topic_configs::changes_defaults(change) {
             self.apply_broker_configs();
         } else {

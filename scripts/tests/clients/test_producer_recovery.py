@@ -5,6 +5,7 @@ from confluent_kafka import Producer
 
 from harness import batches, error_codes, record_batch, wait_until
 from harness.topologies import ONE_REPLICA
+from harness.waiting import assert_holds
 
 VALUES = [b"%d" % number for number in range(20)]
 
@@ -46,6 +47,20 @@ def test_a_producer_goes_on_after_its_topic_was_recreated(cluster, shards):
         writer.send(topic)
         writer.flush()
     assert (stored(node, "scratch"), stored(node, "orders")) == (VALUES, 2 * VALUES)
+
+
+def test_a_producer_that_writes_during_the_recreation_goes_on(cluster):
+    [node] = cluster.start(settings={"auto.create.topics.enable": False})
+    writer = Writer(node)
+    cluster.admin.create_topic("scratch")
+    writer.send("scratch")
+    writer.flush()
+    cluster.admin.delete_topic("scratch")
+    writer.send("scratch")
+    assert_holds(lambda: writer.producer.flush(0.1), "the producer retries", 1)
+    cluster.admin.create_topic("scratch")
+    writer.flush()
+    assert stored(node, "scratch") == VALUES
 
 
 @pytest.mark.parametrize("transactional", [False, True])

@@ -42,6 +42,22 @@ def test_a_running_broker_without_the_authorizer_enforces_the_first_acl(cluster)
         wait_until(lambda: not errors(), "the broker is as before without ACLs")
 
 
+def test_a_running_controller_without_the_authorizer_stays_in_the_quorum(cluster):
+    controllers = [cluster.add(CONTROLLER, settings=ANONYMOUS_SUPER_USER) for _ in range(3)]
+    broker = cluster.add(BROKER, settings=ANONYMOUS_SUPER_USER)
+    cluster.start()
+    active = cluster.node(cluster.admin.active_controller_id())
+    forgotten = next(node for node in controllers if node is not active)
+    forgotten.expect_errors("enforcing ACLs without an authorizer")
+    forgotten.settings |= dict.fromkeys(ANONYMOUS_SUPER_USER)
+    forgotten.restart()
+    with broker.connect() as admin:
+        acls.grant(admin, ACL)
+    forgotten.wait_for_log("enforcing ACLs without an authorizer")
+    active.stop()
+    cluster.admin.create_topic("created-by-the-other-two")
+
+
 def test_an_active_controller_without_the_authorizer_stores_no_acl_that_would_lock_its_brokers_out(cluster):
     cluster.add(CONTROLLER)
     broker = cluster.add(BROKER, settings=ANONYMOUS_SUPER_USER)

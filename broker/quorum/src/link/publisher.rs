@@ -107,7 +107,7 @@ impl Publisher {
         // Exiting would let anyone who adds an ACL stop all such nodes at once.
         if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {
             tracing::error!(
-                "enforcing ACLs without an authorizer: the cluster now has ACLs, so this node denies what they and its own \
+                "enforcing ACLs without an authorizer: the cluster now has ACLs, so this node's broker listeners deny what they and its own \
                  super.users do not allow, also to other nodes; set super.users and \
                  authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and restart it"
             );

@@ -37,11 +37,13 @@ pub(crate) struct RequestAuthorizer<'a> {
     pub(crate) shard: &'a Shard,
     pub(crate) caller: &'a Caller,
     pub(crate) key: ApiKey,
+    pub(crate) is_controller_listener: bool,
 }
 
 impl<'a> RequestAuthorizer<'a> {
     fn settings(self) -> Option<&'a AuthorizerSettings> {
-        let has_acls = !self.shard.image.borrow().acls.is_empty();
+        // A controller without `super.users` would deny the other voters, and the quorum could not remove the ACL.
+        let has_acls = !self.is_controller_listener && !self.shard.image.borrow().acls.is_empty();
         self.shard.settings.access.enforced(has_acls)
     }
 

@@ -3,7 +3,8 @@
 //! A partition that does not know a producer accepts any sequence, because the producer's state may have expired. It
 //! requires the sequence 0 where that cannot be the reason:
 //!
-//! * The log has never had a record (KAFKA-15591).
+//! * The log has never had a record (KAFKA-15591), unless a topic of its name was just deleted. A librdkafka producer that
+//!   has retried a batch since then takes any error for fatal, and stops writing to all its topics.
 //! * The transaction coordinator has just added the partition for this batch (KIP-890).
 //! * This broker has just refused the producer's first batch. The shard of the connection and the shard of the partition
 //!   each remember their own refusals, because each sees the producer's batches in order. A refusal from before a restart of
@@ -70,7 +71,7 @@ impl Append {
             && batch.has_producer_id()
             && batch.base_sequence != 0
             && log.producer(batch.producer_id).is_none();
-        if skips_first {
+        if skips_first && (is_first_expected || !was_just_recreated(owner, log)) {
             return Err(skipping_error(log, is_first_expected));
         }
         Ok(())
@@ -78,9 +79,15 @@ impl Append {
 }
 
 #[cold]
+fn was_just_recreated(owner: &Shard, log: &Log) -> bool {
+    let deleted = owner.deleted_names.borrow();
+    deleted.contains(&log.id().topic, clock::latest())
+}
+
+#[cold]
 fn skipping_error(log: &Log, is_first_expected: bool) -> ErrorCode {
     if !is_first_expected {
-        // Mostly the topic was deleted and created again. Clients then raise their epoch, and begin at 0.
+        // Clients then raise their epoch, and begin at 0.
         ErrorCode::UnknownProducerId
     } else if log.has_refused_producers() {
         // The error of the first batch. Any other would abort a transaction that only has to wait.

@@ -31,10 +31,14 @@ fn check_principal(principal: &str) -> Result<()> {
         !name.is_empty() && name.trim() == name,
         "the user name {name:?} is empty or has surrounding spaces"
     );
+    ensure!(
+        !name.contains(USER_TYPE),
+        "{principal:?} names {USER_TYPE} more than once; give one principal, with that type once"
+    );
     // The subject of a certificate may have an asterisk elsewhere, as in CN=*.example.com.
     ensure!(
         name == WILDCARD || !(name.starts_with('*') || name.ends_with('*')),
-        "{principal:?} is not a pattern; name one user, or all with {USER_TYPE}*"
+        "{principal:?} is not a pattern; name one user, or all with {USER_TYPE}*. For a name with an asterisk, use kafka-acls.sh"
     );
     Ok(())
 }
@@ -64,7 +68,7 @@ fn check_name(pattern: &ResourcePattern) -> Result<()> {
     }
     ensure!(
         !name.contains('*'),
-        "{name:?} is not a pattern; for all names that begin alike, give their beginning and --prefixed"
+        "{name:?} is not a pattern; for all names that begin alike, give their beginning and --prefixed. For a name with an asterisk, use kafka-acls.sh"
     );
     match RESOURCES.name(pattern.resource_type) {
         "TOPIC" if is_prefix && matches!(name, "." | "..") => Ok(()),

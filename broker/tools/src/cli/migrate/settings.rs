@@ -7,7 +7,8 @@ use config::Settings;
 use config::effective::Machine;
 use config::layers::Layers;
 use config::listener_config::{
-    EXPECTED_ISSUER, ISSUER_REMEDY, ListenerConfig, client_auth, lacks_issuer,
+    EXPECTED_ISSUER, ISSUER_REMEDY, ListenerConfig, accepts_unsigned_tokens, client_auth,
+    lacks_issuer,
 };
 use config::older_releases::{self, CHANGED, Change, ChangedSetting};
 use config::setting::{Kind, Treatment};
@@ -332,11 +333,6 @@ fn mechanism_problem(
         Level::Action,
         "its login module is in a JAAS file: name that file in millrace.jaas.file",
     ))
-}
-
-fn accepts_unsigned_tokens(config: &ListenerConfig<'_>) -> bool {
-    let handler = config.text("sasl.server.callback.handler.class");
-    handler.is_empty() || handler.contains("Unsecured")
 }
 
 /// Kafka starts without an expected issuer before 4.4.

@@ -170,7 +170,10 @@ impl ConsumeArguments {
         // The properties may be an application's, whose group must keep its offsets.
         cluster.properties.remove("group.id");
         cluster.set_property("group.id", self.group.as_deref());
-        let level = if self.uncommitted || cluster.property("isolation.level") == Some(UNCOMMITTED)
+        let level = if self.uncommitted
+            || cluster
+                .property("isolation.level")
+                .is_some_and(|level| level.eq_ignore_ascii_case(UNCOMMITTED))
         {
             UNCOMMITTED
         } else {
