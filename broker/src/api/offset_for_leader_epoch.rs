@@ -18,7 +18,7 @@ use protocol::types::Uuid;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::healing::INTACT_LOG_EPOCH;
 use crate::partition::Access;
-use crate::replication::push;
+use crate::replication::handover::push;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 use crate::watchdog::reachability;

@@ -20,7 +20,8 @@ use protocol::partition_id::PartitionId;
 
 use crate::disks::healing;
 use crate::partition::followers::{Followers, Isr};
-use crate::replication::{leader, push};
+use crate::replication::handover::push;
+use crate::replication::leader;
 use crate::shard::Shard;
 use crate::shard::stalls::{StallDetail, StallKind};
 

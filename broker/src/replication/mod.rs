@@ -15,7 +15,6 @@ pub(crate) mod peer_fetch;
 pub(crate) mod peers;
 mod plan;
 mod progress;
-pub(crate) mod push;
 mod receive;
 mod removal;
 mod requests;
@@ -37,7 +36,6 @@ use crate::replication::handover::Handovers;
 use crate::replication::isr_changes::IsrChanges;
 use crate::replication::lost_records::LostRecords;
 use crate::replication::peers::Peers;
-use crate::replication::push::Pushes;
 use crate::replication::removal::Removals;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
@@ -55,7 +53,6 @@ pub(crate) struct Replication {
     throttles: Throttles,
     lost_records: LostRecords,
     handovers: Handovers,
-    pushes: Pushes,
 }
 
 /// Applies a new metadata image to the partitions that this shard owns and that are or were replicated.
@@ -67,7 +64,7 @@ pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &I
         shard.replication.lost_records.brokers_changed();
     }
     if change.initial || !change.configs_changed.is_empty() {
-        handover::check_maintenance(shard);
+        handover::maintenance::check(shard);
     }
     for topic in &change.topics_deleted {
         shard.replication.removals.topic_deleted(topic);

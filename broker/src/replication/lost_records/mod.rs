@@ -7,29 +7,26 @@
 //! The committed records that it has lost were committed in their own leader epoch (`Log::set_leader_epoch`), so of the
 //! peers that continue its log differently, the one with the latest epoch has them.
 
+mod copy;
 mod offers;
 mod rules;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
-use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::time::Duration;
 
-use controller::features::ELR;
 use metadata::image::PartitionImage;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
-use runtime::{clock, tasks};
+use runtime::tasks;
 
-use self::offers::{Offer, Outages, PeerError};
-use self::rules::{Failure, Risk};
+use self::copy::RecordCopy;
+use self::offers::Outages;
 use crate::partition::Partition;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::apply_assignment;
-use crate::replication::update::{Change, apply_one, position};
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
 use crate::shard::stalls::{StallDetail, StallKind};
@@ -45,7 +42,7 @@ pub(super) struct LostRecords {
     copying: RefCell<BTreeSet<PartitionId>>,
     copy_ended: Event,
     broker_changes: Cell<u64>,
-    changed: Event,
+    broker_changed: Event,
     outages: Outages,
     turns: Semaphore,
 }
@@ -65,7 +62,7 @@ impl Default for LostRecords {
             copying: RefCell::default(),
             copy_ended: Event::default(),
             broker_changes: Cell::default(),
-            changed: Event::default(),
+            broker_changed: Event::default(),
             outages: Outages::default(),
             turns: Semaphore::new(PARTITIONS_AT_ONCE),
         }
@@ -88,7 +85,7 @@ impl LostRecords {
 
     pub(super) fn brokers_changed(&self) {
         self.broker_changes.update(|count| count + 1);
-        self.changed.notify();
+        self.broker_changed.notify();
     }
 }
 
@@ -166,32 +163,6 @@ fn being_removed(shard: &Shard, id: PartitionId) -> Vec<i32> {
         .unwrap_or_default()
 }
 
-/// Whether an operator has unregistered the peer, or it is down and they have begun to reassign its replica since this
-/// broker started. An earlier reassignment was meant to move the records.
-fn is_dismissed(shard: &Shard, id: PartitionId, peer: i32) -> bool {
-    let pending = shard.replication.lost_records.pending.borrow();
-    let was_being_removed = pending
-        .get(&id)
-        .is_some_and(|replica| replica.being_removed.contains(&peer));
-    let is_removed = !was_being_removed && being_removed(shard, id).contains(&peer);
-    let image = shard.image();
-    (is_removed && !image.is_active(peer)) || !image.brokers.contains_key(&peer)
-}
-
-/// With eligible leader replicas, the controller marks the election of a replica that has not shut down cleanly.
-fn risk(shard: &Shard, id: PartitionId) -> Risk {
-    let pending = shard.replication.lost_records.pending.borrow();
-    let image = shard.image();
-    let is_clean = |assignment: &PartitionImage| assignment.leader_recovery_state == 0;
-    if pending.get(&id).is_some_and(|found| found.has_lost_memory) {
-        Risk::Crash
-    } else if image.feature(ELR) > 0 && image.partition(id).is_some_and(is_clean) {
-        Risk::None
-    } else {
-        Risk::Restore
-    }
-}
-
 fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
     let is_leader = shard.image().partition(id)?.leader == shard.settings.node_id;
     shard
@@ -202,11 +173,7 @@ fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
 
 async fn run(shard: Rc<Shard>, id: PartitionId) {
     let state = &shard.replication.lost_records;
-    let mut copy = RecordCopy {
-        shard: &shard,
-        id,
-        failing_since: BTreeMap::new(),
-    };
+    let mut copy = RecordCopy::new(&shard, id);
     while let Some(partition) = elected(&shard, id) {
         let broker_changes = state.broker_changes.get();
         let copied = Box::pin(copy.run(&partition)).await;
@@ -230,7 +197,7 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
         };
         let backoff = shard.stalls.report(StallKind::Repair, id, detail);
         let changed = state
-            .changed
+            .broker_changed
             .until(|| state.broker_changes.get() != broker_changes);
         let (Ok(()) | Err(tasks::Elapsed)) =
             tasks::timeout(backoff.min(BACKOFF_MAX), changed).await;
@@ -238,107 +205,4 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
     state.copying.borrow_mut().remove(&id);
     state.copy_ended.notify();
     shard.stalls.clear(StallKind::Repair, id);
-}
-
-struct RecordCopy<'a> {
-    shard: &'a Rc<Shard>,
-    id: PartitionId,
-    /// When each peer began to fail for this partition.
-    failing_since: BTreeMap<i32, Duration>,
-}
-
-impl RecordCopy<'_> {
-    /// Returns a peer that fails and is still waited for.
-    async fn run(&mut self, partition: &Rc<Partition>) -> Result<(), (i32, PeerError)> {
-        let _turn = self.shard.replication.lost_records.turns.acquire(1).await;
-        let (log, mut peers) = (partition.log(), peers_of(self.shard, self.id));
-        let (from, mut given_up) = (log.end_offset(), Vec::new());
-        // The fenced ones first, so that the others are not asked in vain.
-        peers.sort_by_key(|peer| self.shard.image().is_active(*peer));
-        loop {
-            let failures = match self.step(partition, &peers).await {
-                Ok(ControlFlow::Continue(())) => continue,
-                Ok(ControlFlow::Break(())) => break,
-                Err(failures) => failures,
-            };
-            let (dropped, mut awaited): (Vec<_>, Vec<_>) =
-                (failures.into_iter()).partition(|(peer, error)| self.gives_up(*peer, error));
-            if let Some(failure) = awaited.pop() {
-                return Err(failure);
-            }
-            peers.retain(|peer| dropped.iter().all(|(other, _)| other != peer));
-            given_up.extend(dropped);
-        }
-        for (peer, error) in given_up {
-            let is_usual = matches!(
-                error.failure,
-                Failure::Down | Failure::Listening | Failure::Offline
-            );
-            if !is_usual || risk(self.shard, self.id) == Risk::Crash {
-                tracing::warn!(partition = %log.id(), peer, "unclean leader election without the records of a replica: {}", error.cause);
-            }
-        }
-        if log.end_offset() != from {
-            tracing::info!(partition = %log.id(), from, to = log.end_offset(), "copied records that this replica lacked after its start");
-        }
-        Ok(())
-    }
-
-    fn gives_up(&mut self, peer: i32, error: &PeerError) -> bool {
-        let (shard, id, now) = (self.shard, self.id, clock::monotonic());
-        let Some(partition) = elected(shard, id) else {
-            return false;
-        };
-        let log = partition.log();
-        // A failure of this broker's disk is no reason to give up the peer, whereas corrupt records are.
-        if error.failure == Failure::Ahead && (log.has_failed() || log.store().is_disk_full()) {
-            return false;
-        }
-        let since = (error.since).unwrap_or_else(|| *self.failing_since.entry(peer).or_insert(now));
-        let time = now.saturating_sub(since);
-        let allows_unclean = shard.allows_unclean_election(id.topic_id);
-        rules::gives_up(risk(shard, id), error.failure, time, allows_unclean)
-            || is_dismissed(shard, id, peer)
-    }
-
-    /// Applies the best offer of these peers, unless some of them fail.
-    async fn step(
-        &mut self,
-        partition: &Rc<Partition>,
-        peers: &[i32],
-    ) -> Result<ControlFlow<()>, Vec<(i32, PeerError)>> {
-        let before = position(partition);
-        let (mut offers, mut failures) = (Vec::new(), Vec::new());
-        for &peer in peers {
-            if !failures.is_empty() && self.shard.image().is_active(peer) {
-                break;
-            }
-            match offers::request(self.shard, partition, peer, before).await {
-                Ok(Some(offer)) => offers.push((peer, offer)),
-                Ok(None) => drop(self.failing_since.remove(&peer)),
-                Err(error) => failures.push((peer, error)),
-            }
-        }
-        if !failures.is_empty() {
-            return Err(failures);
-        }
-        // A restart drops records that the other peers may still have.
-        let rank =
-            |(_, offer): &(i32, Offer)| (matches!(offer.change, Change::Append(_)), offer.epoch);
-        let Some((peer, offer)) = offers.into_iter().max_by_key(rank) else {
-            return Ok(ControlFlow::Break(()));
-        };
-        let failed = |failure, cause: &dyn Display| vec![(peer, PeerError::new(failure, cause))];
-        if position(partition) != before || elected(self.shard, self.id).is_none() {
-            return Err(failed(Failure::Behind, &"the leader epoch has changed"));
-        }
-        let applied = apply_one(self.shard, self.id, partition, offer.change).await;
-        applied.map_err(|error| failed(Failure::Ahead, &error))?;
-        self.failing_since.remove(&peer);
-        // A full disk can keep the log start offset from moving.
-        if position(partition) == before {
-            return Ok(ControlFlow::Break(()));
-        }
-        Ok(ControlFlow::Continue(()))
-    }
 }

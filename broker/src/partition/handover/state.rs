@@ -9,7 +9,7 @@ use std::time::Duration;
 const REFUSAL_TIME: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Handover {
+pub(in crate::partition) struct Handover {
     /// No record at or after this offset is acknowledged before it is committed.
     acknowledged_end: i64,
     /// The log end offset of a former leader when it became a follower, until it truncates.
@@ -22,12 +22,12 @@ pub(super) struct Handover {
 }
 
 impl Handover {
-    pub(super) fn acknowledged_end(self) -> i64 {
+    pub(in crate::partition) fn acknowledged_end(self) -> i64 {
         self.acknowledged_end
     }
 
     #[inline]
-    pub(super) fn acknowledging(self, end: i64) -> Self {
+    pub(in crate::partition) fn acknowledging(self, end: i64) -> Self {
         Self {
             acknowledged_end: self.acknowledged_end.max(end),
             ..self
@@ -36,12 +36,16 @@ impl Handover {
 
     /// A leader that is alone in the ISR cannot be replaced while it runs, and its records may not be committed for a long time.
     #[inline]
-    pub(super) fn is_in_progress(self, now: Duration, is_alone: impl FnOnce() -> bool) -> bool {
+    pub(in crate::partition) fn is_in_progress(
+        self,
+        now: Duration,
+        is_alone: impl FnOnce() -> bool,
+    ) -> bool {
         now < self.until && (self.until == Duration::MAX || !is_alone())
     }
 
     /// Begins a handover, or lets the current one last for at least `time` more.
-    pub(super) fn extended(self, now: Duration, time: Duration) -> Self {
+    pub(in crate::partition) fn extended(self, now: Duration, time: Duration) -> Self {
         let until = self.until.max(now.saturating_add(time));
         if now < self.until {
             return Self { until, ..self };
@@ -55,7 +59,7 @@ impl Handover {
     }
 
     /// The leader asks the controller for a successor.
-    pub(super) fn requested(self, now: Duration) -> Self {
+    pub(in crate::partition) fn requested(self, now: Duration) -> Self {
         if self.refuses_until.is_zero() {
             Self {
                 refuses_until: now + REFUSAL_TIME,
@@ -69,16 +73,16 @@ impl Handover {
     /// Whether the successor is about to be elected. It might get a record that is appended now, while its producer gets an
     /// error and sends it again.
     #[inline]
-    pub(super) fn refuses_appends(self, now: Duration) -> bool {
+    pub(in crate::partition) fn refuses_appends(self, now: Duration) -> bool {
         now < self.refuses_until
     }
 
-    pub(super) fn duration(self, now: Duration) -> Duration {
+    pub(in crate::partition) fn duration(self, now: Duration) -> Duration {
         now.saturating_sub(self.since)
     }
 
     /// A request that the replica has sent as a follower may still reach the controller, so the handover goes on.
-    pub(super) fn leading(self) -> Self {
+    pub(in crate::partition) fn leading(self) -> Self {
         Self {
             acknowledged_end: 0,
             former_end: 0,
@@ -87,7 +91,7 @@ impl Handover {
     }
 
     /// `settled_end` is the end of the records that are committed or that an earlier leader has appended.
-    pub(super) fn following(self, settled_end: i64, log_end: i64) -> Self {
+    pub(in crate::partition) fn following(self, settled_end: i64, log_end: i64) -> Self {
         Self {
             acknowledged_end: self.acknowledged_end.max(settled_end),
             former_end: log_end,
@@ -97,7 +101,7 @@ impl Handover {
 
     /// The number of records that a producer may consider written, among those that a truncation `from` one offset `to`
     /// another removes. Only the leader that has appended a record can rule that out.
-    pub(super) fn acknowledged_in(self, from: i64, to: i64) -> i64 {
+    pub(in crate::partition) fn acknowledged_in(self, from: i64, to: i64) -> i64 {
         let end = if from <= self.former_end {
             self.acknowledged_end.min(from)
         } else {
@@ -106,7 +110,7 @@ impl Handover {
         (end - to).max(0)
     }
 
-    pub(super) fn truncated(self) -> Self {
+    pub(in crate::partition) fn truncated(self) -> Self {
         Self {
             former_end: 0,
             ..self

@@ -3,6 +3,9 @@
 //! The leader first stops acknowledging records that are not committed. It asks the controller only when every replica that
 //! could succeed it has the earlier ones. A follower that does not get them leaves the ISR for its lag, which ends the wait.
 
+pub(super) mod maintenance;
+pub(crate) mod push;
+
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::{Arc, mpsc};
@@ -13,8 +16,8 @@ use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 use storage::log::LogId;
 
+use self::push::Pushes;
 use crate::partition::{Access, Partition};
-use crate::replication::{isr_changes, push};
 use crate::shard::mailbox::Lanes;
 use crate::shard::owners::on_owners;
 use crate::shard::{ACCEPTOR, Shard};
@@ -23,18 +26,15 @@ use crate::shard::{ACCEPTOR, Shard};
 const WAITING_TIME: Duration = Duration::from_secs(10);
 /// For how long a request may still reach the controller, or its result this broker.
 const REQUEST_TIME: Duration = Duration::from_mins(1);
-/// The same in maintenance, which checks more often.
-const MAINTENANCE_WAITING_TIME: Duration = Duration::from_millis(200);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// A shard that has not responded this long after the deadline of a shutdown is blocked.
 const BLOCKED_AFTER: Duration = Duration::from_millis(500);
-/// How often a broker in maintenance looks for partitions that another one could lead.
-const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Handovers {
     is_stopping: Cell<bool>,
     is_in_maintenance: Cell<bool>,
+    pushes: Pushes,
 }
 
 /// Acknowledged records of a partition that a possible successor lacks.
@@ -63,7 +63,7 @@ pub(crate) fn prepare(shard: &Rc<Shard>, id: PartitionId, wait_max: Duration) ->
 }
 
 /// The replicas that could succeed this leader and lack acknowledged records, each with the number of those.
-pub(super) fn lacking_successors(shard: &Shard, partition: &Partition) -> Vec<(i32, i64)> {
+fn lacking_successors(shard: &Shard, partition: &Partition) -> Vec<(i32, i64)> {
     let image = shard.image();
     let assignment = image.partition(partition.log().id().partition_id());
     partition.lacking_followers(|id| {
@@ -209,48 +209,4 @@ pub(super) fn leading(shard: &Shard, partition: &Partition) {
     if shard.replication.handovers.is_stopping.get() {
         partition.extend_handover(Duration::MAX);
     }
-}
-
-/// Called when the cluster's configs have changed.
-pub(super) fn check_maintenance(shard: &Rc<Shard>) {
-    if is_in_maintenance(shard) && !shard.replication.handovers.is_in_maintenance.replace(true) {
-        tasks::spawn(run_maintenance(Rc::clone(shard))).detach();
-    }
-}
-
-fn is_in_maintenance(shard: &Shard) -> bool {
-    controller::is_in_maintenance(&shard.image(), shard.settings.node_id)
-}
-
-/// Gives up every leadership that a broker outside maintenance can take, until the maintenance ends. That is not urgent, so
-/// a leader goes on acknowledging while it would have to wait for a follower that hangs.
-async fn run_maintenance(shard: Rc<Shard>) {
-    while is_in_maintenance(&shard) && !shard.stop.is_requested() {
-        let (mut ready, mut pause) = (Vec::new(), MAINTENANCE_INTERVAL);
-        let mut pieces = shard.long_work.pieces();
-        for (id, partition) in shard.partitions.all_open() {
-            pieces.spend(1).await;
-            let image = shard.image();
-            let has_successor = |assignment| {
-                controller::has_ready_successor(&image, assignment, shard.settings.node_id)
-            };
-            if !partition.is_led_here() || !image.partition(id).is_some_and(has_successor) {
-                continue;
-            }
-            let lacking = lacking_successors(&shard, &partition);
-            if lacking.is_empty() {
-                partition.request_successor(REQUEST_TIME);
-                ready.push(id);
-            } else if !lacking
-                .iter()
-                .any(|(id, _)| is_silent(&shard, &partition, *id))
-            {
-                partition.extend_handover(MAINTENANCE_WAITING_TIME);
-                pause = CHECK_INTERVAL;
-            }
-        }
-        isr_changes::request_successors(&shard, &ready).await;
-        tasks::sleep(pause).await;
-    }
-    shard.replication.handovers.is_in_maintenance.set(false);
 }

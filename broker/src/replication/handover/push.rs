@@ -18,9 +18,9 @@ use protocol::messages::offset_for_leader_epoch_response::PushResult;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
 
+use super::lacking_successors;
 use crate::disks::healing;
 use crate::partition::{Access, Partition};
-use crate::replication::handover::lacking_successors;
 use crate::replication::response::truncation_offset;
 use crate::replication::update::{Change, Fetched, apply_one, is_settled, position};
 use crate::replication::{apply_assignment, peers};
@@ -50,21 +50,28 @@ impl Default for Pushes {
 }
 
 /// Whether a follower is being sent records, and accepts them.
-pub(super) fn is_advancing(shard: &Shard, id: PartitionId) -> bool {
-    shard.replication.pushes.running.borrow().get(&id) == Some(&true)
+pub(in crate::replication) fn is_advancing(shard: &Shard, id: PartitionId) -> bool {
+    shard.replication.handovers.pushes.running.borrow().get(&id) == Some(&true)
 }
 
 /// Begins to send these followers what they lack, unless a push of the partition is running.
 pub(super) fn start(shard: &Rc<Shard>, partition: &Rc<Partition>, followers: Vec<i32>) {
     let id = partition.log().id().partition_id();
-    if let Entry::Vacant(entry) = shard.replication.pushes.running.borrow_mut().entry(id) {
+    if let Entry::Vacant(entry) = shard
+        .replication
+        .handovers
+        .pushes
+        .running
+        .borrow_mut()
+        .entry(id)
+    {
         entry.insert(false);
         tasks::spawn(run(Rc::clone(shard), Rc::clone(partition), followers)).detach();
     }
 }
 
 async fn run(shard: Rc<Shard>, partition: Rc<Partition>, followers: Vec<i32>) {
-    let (pushes, log) = (&shard.replication.pushes, partition.log().id());
+    let (pushes, log) = (&shard.replication.handovers.pushes, partition.log().id());
     let turn = pushes.turns.acquire(1).await;
     let mut has_failed = false;
     for follower in followers {
@@ -106,7 +113,7 @@ async fn send_all(shard: &Shard, partition: &Partition, follower: i32) -> anyhow
         let result = send(shard, follower, push).await?;
         let (offset, epoch) = (result.end_offset, result.last_epoch);
         ensure!((offset, epoch) != before, "it stays at offset {offset}");
-        let running = &shard.replication.pushes.running;
+        let running = &shard.replication.handovers.pushes.running;
         running.borrow_mut().insert(log.partition_id(), true);
         push = Push {
             fetch_offset: offset,
