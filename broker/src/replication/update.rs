@@ -110,6 +110,8 @@ pub(super) struct Update {
     after: Position,
     /// The size of the fetched records, once they are appended.
     appended_bytes: usize,
+    /// The replica was outside the ISR when it began to append.
+    is_history: bool,
     pub(super) change: Change,
 }
 
@@ -150,6 +152,7 @@ pub(super) async fn apply_all(
     for update in &mut updates {
         // Even a small append may touch a new page of memory.
         step_bytes += PAGE_BYTES;
+        update.is_history = !update.is_in_isr();
         appended.push(update.append(&shard, &mut step_bytes).await);
         update.after = position(&update.partition);
         if let Change::Append(fetched) = &mut update.change {
@@ -231,6 +234,7 @@ impl Update {
             before,
             after: before,
             appended_bytes: 0,
+            is_history: false,
             change,
         }
     }
@@ -288,7 +292,7 @@ impl Update {
             return Ok(());
         };
         let mut rest = &fetched.records[..];
-        if !rest.is_empty() && self.is_in_isr() {
+        if !rest.is_empty() && !self.is_history {
             self.partition.log().note_produced(rest.len());
         } else if !rest.is_empty() {
             crate::disks::note_catch_up(shard, self.partition.log(), rest.len());
@@ -396,7 +400,12 @@ impl Update {
         let log = self.partition.log();
         let append = || {
             if self.is_current() {
-                log.append(Origin::Leader { batch }, now_ms)?;
+                let origin = if self.is_history {
+                    Origin::History { batch }
+                } else {
+                    Origin::Leader { batch }
+                };
+                log.append(origin, now_ms)?;
             }
             Ok::<(), AppendError>(())
         };

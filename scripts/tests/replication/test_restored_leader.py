@@ -58,6 +58,16 @@ def start_restored_first(cluster, restored, others):
     cluster.admin.wait_for_isr("t", {1, 2, 3}, leader=restored.id)
 
 
+def paused_after_registration(cluster, node):
+    def registrations():
+        return len(cluster.node(4).log_lines(f"broker registered broker={node.id} "))
+
+    before = registrations()
+    node.spawn()
+    wait_until(lambda: registrations() > before, "the broker registers", backoff=0.001)
+    return node.paused()
+
+
 def values_of(cluster, offset=0):
     end = cluster.admin.end_offsets("t")[0]
     values = []
@@ -121,15 +131,7 @@ def test_a_restored_leader_waits_for_a_broker_that_starts_slowly(cluster):
     produce(cluster, NEW)
     crash_all_and_restore(cluster, last, [dead, slow], backup)
     lifecycle.start(last)
-    witness = cluster.node(4)
-    registrations = len(witness.log_lines(f"broker registered broker={slow.id} "))
-    slow.spawn()
-    wait_until(
-        lambda: len(witness.log_lines(f"broker registered broker={slow.id} ")) > registrations,
-        "the broker registers",
-        backoff=0.001,
-    )
-    with slow.paused():
+    with paused_after_registration(cluster, slow):
         time.sleep(12)
     cluster.admin.wait_for_isr("t", {slow.id, last.id})
     assert values_of(cluster) == OLD + NEW
@@ -151,6 +153,40 @@ def test_a_backup_with_records_that_its_broker_has_truncated_since(cluster):
     crash_all_and_restore(cluster, last, others, backup)
     start_restored_first(cluster, last, others)
     assert values_of(cluster) == expected
+
+
+@pytest.mark.long
+def test_a_crashed_leader_goes_on_without_a_broker_that_hangs_in_its_startup(cluster):
+    hung, other, last = start(cluster, {"broker.session.timeout.ms": 4000})
+    backup = back_up(last)
+    produce(cluster, NEW)
+    crash_all_and_restore(cluster, last, [hung, other], backup)
+    with paused_after_registration(cluster, hung):
+        lifecycle.start(other, last)
+        cluster.admin.wait_for_isr("t", {other.id, last.id})
+        assert values_of(cluster) == OLD + NEW
+
+
+@pytest.mark.long
+def test_a_restored_leader_waits_for_committed_records_that_its_peer_cannot_read(cluster):
+    cluster.expect_errors("corrupt")
+    intact, corrupt, last = start(cluster, configs={"segment.bytes": MIB})
+    backup = back_up(last)
+    values = [value.ljust(40_000) for value in NEW]
+    produce(cluster, values)
+    wait_for_checkpoint(corrupt, len(OLD + NEW))
+    crash_all_and_restore(cluster, last, [intact, corrupt], backup)
+    corrupt.spawn()
+    lifecycle.wait_until_unfenced(corrupt)
+    corrupt.stop()
+    segment = corrupt.data / "t-0" / f"{0:020}.log"
+    segment.write_bytes(segment.read_bytes().replace(b"new-10 ", b"New-10 "))
+    lifecycle.start(corrupt)
+    lifecycle.start(last)
+    last.wait_for_log("stalled: .*has committed records up to offset 100")
+    lifecycle.start(intact)
+    wait_until(lambda: cluster.admin.end_offsets("t") == {0: 100}, "the leader has all records")
+    assert values_of(cluster) == OLD + values
 
 
 def test_a_crashed_leader_does_not_wait_for_a_dead_broker(cluster):

@@ -1,6 +1,7 @@
 """Producer state expires and is bounded, on leaders and followers, and keeps every producer that may retry."""
 
 import itertools
+import time
 
 import pytest
 
@@ -145,3 +146,25 @@ def test_a_follower_beyond_its_limit_detects_the_retries_when_it_leads(cluster):
     assert cluster.admin.end_offsets("events") == {0: 10}
     produce_once(follower, range(10))
     assert cluster.admin.end_offsets("events") == {0: 10}
+
+
+@pytest.mark.long
+def test_the_ended_producers_that_a_new_replica_copies_refuse_nobody(cluster):
+    cluster.add("controller")
+    source, target = cluster.add("broker", settings={"millrace.memory.bytes": 4 * MEMORY}), cluster.add("broker")
+    target.settings["millrace.memory.bytes"] = MEMORY
+    cluster.start(shards=1)
+    cluster.admin.create_topic("events", assignment=[[source.id]] * PARTITIONS + [[target.id]])
+    an_hour_ago = int(time.time() - 3600) * 1000
+    with source.connect() as connection:
+        for producer_id in range(1, 1300):
+            batch = record_batch([b"value"], producer_id=producer_id, timestamp=an_hour_ago)
+            request = produce_request("events", dict.fromkeys(range(PARTITIONS), batch))
+            assert not error_codes(connection.call("Produce", 9, request))
+    for partition in range(PARTITIONS):
+        cluster.admin.reassign("events", [source.id, target.id], partition)
+    for partition in range(PARTITIONS):
+        cluster.admin.wait_for_isr("events", {source.id, target.id}, partition=partition)
+    assert target.metric("millrace_shard_evicted_producers_total") > 0
+    with target.connect() as connection:
+        assert not error_codes(connection.produce("events", PARTITIONS, record_batch([b"value"], producer_id=5000)))

@@ -1,6 +1,6 @@
 //! Copies to a restarted leader what its peers offer, and decides which of them it goes on without. Shell.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::ControlFlow;
 use std::rc::Rc;
@@ -23,6 +23,12 @@ pub(super) struct RecordCopy<'a> {
     id: PartitionId,
     /// When each peer began to fail for this partition.
     failing_since: BTreeMap<i32, Duration>,
+    /// The peers that have responded with an offer, or with nothing to offer.
+    responded: BTreeSet<i32>,
+    /// The highest high watermark of a peer that continues the leader's log, with that peer.
+    committed: Option<(i64, i32)>,
+    /// The log end offset before the first attempt.
+    first_end: Option<i64>,
 }
 
 impl<'a> RecordCopy<'a> {
@@ -31,6 +37,9 @@ impl<'a> RecordCopy<'a> {
             shard,
             id,
             failing_since: BTreeMap::new(),
+            responded: BTreeSet::new(),
+            committed: None,
+            first_end: None,
         }
     }
 
@@ -38,7 +47,10 @@ impl<'a> RecordCopy<'a> {
     pub(super) async fn run(&mut self, partition: &Rc<Partition>) -> Result<(), (i32, PeerError)> {
         let _turn = self.shard.replication.lost_records.turns.acquire(1).await;
         let (log, mut peers) = (partition.log(), peers_of(self.shard, self.id));
-        let (from, mut given_up) = (log.end_offset(), Vec::new());
+        let (from, mut given_up) = (
+            *self.first_end.get_or_insert_with(|| log.end_offset()),
+            Vec::new(),
+        );
         // The fenced ones first, so that the others are not asked in vain.
         peers.sort_by_key(|peer| self.shard.image().is_active(*peer));
         loop {
@@ -54,6 +66,16 @@ impl<'a> RecordCopy<'a> {
             }
             peers.retain(|peer| dropped.iter().all(|(other, _)| other != peer));
             given_up.extend(dropped);
+        }
+        if let Some((committed, peer)) = self.committed.filter(|(end, _)| *end > log.end_offset()) {
+            let cause = format!(
+                "the broker has committed records up to offset {committed}, and does not return them"
+            );
+            let error = PeerError::new(Failure::Ahead, cause);
+            if !self.gives_up(peer, &error) {
+                return Err((peer, error));
+            }
+            given_up.push((peer, error));
         }
         for (peer, error) in given_up {
             let is_usual = matches!(
@@ -83,8 +105,14 @@ impl<'a> RecordCopy<'a> {
         let since = (error.since).unwrap_or_else(|| *self.failing_since.entry(peer).or_insert(now));
         let time = now.saturating_sub(since);
         let allows_unclean = shard.allows_unclean_election(id.topic_id);
-        rules::gives_up(risk(shard, id), error.failure, time, allows_unclean)
-            || is_dismissed(shard, id, peer)
+        let has_other = self.responded.iter().any(|other| *other != peer);
+        rules::gives_up(
+            risk(shard, id),
+            error.failure,
+            time,
+            has_other,
+            allows_unclean,
+        ) || is_dismissed(shard, id, peer)
     }
 
     /// Applies the best offer of these peers, unless some of them fail.
@@ -96,13 +124,21 @@ impl<'a> RecordCopy<'a> {
         let before = position(partition);
         let (mut offers, mut failures) = (Vec::new(), Vec::new());
         for &peer in peers {
-            if !failures.is_empty() && self.shard.image().is_active(peer) {
-                break;
+            if !failures.is_empty() && self.responded.contains(&peer) {
+                continue;
             }
             match offers::request(self.shard, partition, peer, before).await {
-                Ok(Some(offer)) => offers.push((peer, offer)),
-                Ok(None) => drop(self.failing_since.remove(&peer)),
-                Err(error) => failures.push((peer, error)),
+                Ok(offer) => {
+                    self.responded.insert(peer);
+                    match offer {
+                        Some(offer) => offers.push((peer, offer)),
+                        None => drop(self.failing_since.remove(&peer)),
+                    }
+                }
+                Err(error) => {
+                    self.committed = self.committed.max(Some((error.high_watermark, peer)));
+                    failures.push((peer, error));
+                }
             }
         }
         if !failures.is_empty() {
@@ -118,6 +154,11 @@ impl<'a> RecordCopy<'a> {
         if position(partition) != before || elected(self.shard, self.id).is_none() {
             return Err(failed(Failure::Behind, &"the leader epoch has changed"));
         }
+        self.committed = if let Change::Append(fetched) = &offer.change {
+            self.committed.max(Some((fetched.high_watermark, peer)))
+        } else {
+            None
+        };
         let applied = apply_one(self.shard, self.id, partition, offer.change).await;
         applied.map_err(|error| failed(Failure::Ahead, &error))?;
         self.failing_since.remove(&peer);

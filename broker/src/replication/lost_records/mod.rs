@@ -187,7 +187,8 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
         };
         let cause = format!(
             "this broker may have lost records while it was down, and leads the partition once it has copied what the other \
-             replicas have ({}); unclean.leader.election.enable=true on the topic ends the wait and may lose records",
+             replicas have ({}); repair that broker, or end the wait with \
+             unclean.leader.election.enable=true on the topic, which may lose records",
             error.cause
         );
         let detail = StallDetail {

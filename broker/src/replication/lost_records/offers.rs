@@ -17,7 +17,7 @@ use super::rules::{self, Failure};
 use crate::partition::Partition;
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::plan::Position;
-use crate::replication::response::{FetchAction, classify, truncation_offset};
+use crate::replication::response::{FetchAction, classify, is_failed_read, truncation_offset};
 use crate::replication::update::{Change, Fetched};
 use crate::replication::{peer_fetch, peers};
 use crate::shard::Shard;
@@ -39,6 +39,8 @@ pub(super) struct PeerError {
     pub(super) cause: String,
     /// When the failure began, if it is that of the whole broker.
     pub(super) since: Option<Duration>,
+    /// That of a peer which has the leader's records, but cannot read the next ones. Otherwise -1.
+    pub(super) high_watermark: i64,
 }
 
 impl PeerError {
@@ -47,6 +49,7 @@ impl PeerError {
             failure,
             cause: format!("{cause:#}"),
             since: None,
+            high_watermark: -1,
         }
     }
 
@@ -189,7 +192,11 @@ impl PeerReplica<'_> {
                     Failure::Rejected
                 };
                 let cause = format!("the broker responds {}", error_name(data.error_code));
-                Err(PeerError::new(failure, cause))
+                let mut error = PeerError::new(failure, cause);
+                if is_failed_read(data.error_code) {
+                    error.high_watermark = data.high_watermark;
+                }
+                Err(error)
             }
         }
     }

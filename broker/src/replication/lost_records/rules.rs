@@ -6,6 +6,8 @@ use crate::replication::plan::Position;
 
 /// For a peer that is not waited for without a limit.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(10);
+/// For a running peer, if another one has responded. That one is mostly as complete, and a crash is far more likely than a restore.
+const SECOND_PEER_WAIT: Duration = Duration::from_secs(30);
 /// Brokers that start together register within this time.
 const REGISTRATION_WAIT: Duration = Duration::from_secs(1);
 
@@ -33,7 +35,7 @@ pub(super) enum Failure {
     Silent,
     /// It has not applied the metadata of this leader epoch yet.
     Behind,
-    /// Its log has failed or cannot be opened, so it would not truncate either.
+    /// Its log has failed, cannot be opened, or is corrupt at this offset.
     Offline,
     /// It has more records, but copying them fails.
     Ahead,
@@ -56,6 +58,7 @@ pub(super) fn gives_up(
     risk: Risk,
     failure: Failure,
     time: Duration,
+    has_other_response: bool,
     allows_unclean_election: bool,
 ) -> bool {
     let has_timed_out = time >= WAIT_MAX;
@@ -63,6 +66,11 @@ pub(super) fn gives_up(
         (Risk::None | Risk::Restore, Failure::Down | Failure::Offline) => true,
         (Risk::None | Risk::Restore, Failure::Listening) => time >= REGISTRATION_WAIT,
         (Risk::None, _) | (Risk::Restore, Failure::Rejected) => has_timed_out,
+        (Risk::Restore, Failure::Starting | Failure::Silent | Failure::Behind)
+            if has_other_response && time >= SECOND_PEER_WAIT =>
+        {
+            true
+        }
         (Risk::Restore | Risk::Crash, _) => has_timed_out && allows_unclean_election,
     }
 }
@@ -86,21 +94,31 @@ mod tests {
 
     #[test]
     fn a_durable_partition_waits_for_running_brokers_only() {
-        let after = |failure, time| gives_up(Risk::Restore, failure, time, false);
+        let after = |failure, time| gives_up(Risk::Restore, failure, time, false, false);
         assert!(after(Failure::Down, Duration::ZERO));
         assert!(after(Failure::Offline, Duration::ZERO));
         assert!(after(Failure::Listening, REGISTRATION_WAIT));
         assert!(!after(Failure::Starting, Duration::MAX));
         assert!(!after(Failure::Silent, Duration::MAX));
-        assert!(gives_up(Risk::None, Failure::Silent, WAIT_MAX, false));
+        assert!(gives_up(
+            Risk::None,
+            Failure::Silent,
+            WAIT_MAX,
+            false,
+            false
+        ));
+        let beside_another =
+            |failure| gives_up(Risk::Restore, failure, SECOND_PEER_WAIT, true, false);
+        assert!(beside_another(Failure::Silent) && beside_another(Failure::Starting));
+        assert!(!beside_another(Failure::Ahead));
     }
 
     #[test]
     fn a_relaxed_partition_waits_for_every_replica_unless_it_may_lose_records() {
         for failure in [Failure::Down, Failure::Offline, Failure::Starting] {
-            assert!(!gives_up(Risk::Crash, failure, Duration::MAX, false));
-            assert!(!gives_up(Risk::Crash, failure, Duration::ZERO, true));
-            assert!(gives_up(Risk::Crash, failure, WAIT_MAX, true));
+            assert!(!gives_up(Risk::Crash, failure, Duration::MAX, true, false));
+            assert!(!gives_up(Risk::Crash, failure, Duration::ZERO, true, true));
+            assert!(gives_up(Risk::Crash, failure, WAIT_MAX, true, true));
         }
     }
 

@@ -31,6 +31,8 @@ pub enum Origin<'a> {
     /// The partition leader, which this broker follows. The batch keeps its offsets and leader
     /// epoch. A gap in the leader's offsets before it is filled with an empty batch.
     Leader { batch: &'a [u8] },
+    /// The same for a replica that catches up. Its producer may have ended long ago, which only the batch's timestamp can tell.
+    History { batch: &'a [u8] },
 }
 
 /// The result of an append.
@@ -83,6 +85,8 @@ struct Entry<'a> {
     end: Option<TransactionEnd>,
     now_ms: i64,
     is_from_leader: bool,
+    /// How long ago its producer has written it.
+    age_seconds: i64,
 }
 
 impl Log {
@@ -110,7 +114,10 @@ impl Log {
                 marker,
                 leader_epoch,
             } => self.append_marker(state, &config, (marker, leader_epoch), now_ms),
-            Origin::Leader { batch } => self.append_as_follower(state, &config, batch, now_ms),
+            Origin::Leader { batch } | Origin::History { batch } => {
+                let is_history = matches!(origin, Origin::History { .. });
+                self.append_as_follower(state, &config, batch, now_ms, is_history)
+            }
         }
     }
 
@@ -196,6 +203,7 @@ impl Log {
             end: None,
             now_ms,
             is_from_leader: false,
+            age_seconds: 0,
         };
         Ok(Appended {
             log_append_time_ms: writer::log_append_time_of(rewrite),
@@ -223,6 +231,7 @@ impl Log {
             end: Some(marker.end),
             now_ms,
             is_from_leader: false,
+            age_seconds: 0,
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -235,6 +244,7 @@ impl Log {
         config: &LogConfig,
         batch: &[u8],
         now_ms: i64,
+        is_history: bool,
     ) -> Result<Appended, AppendError> {
         let stored_header = BatchHeader::parse(batch)?;
         state.producers.prefetch(stored_header.producer_id);
@@ -248,7 +258,12 @@ impl Log {
         if got > end {
             self.fill_gap_before(&stored_header, config, now_ms)?;
         }
-        self.append_unchanged(config, (batch, stored_header), now_ms)
+        let age_seconds = if is_history {
+            now_ms.saturating_sub(stored_header.max_timestamp).max(0) / 1000
+        } else {
+            0
+        };
+        self.append_unchanged(config, (batch, stored_header), now_ms, age_seconds)
     }
 
     #[cold]
@@ -260,7 +275,7 @@ impl Log {
     ) -> Result<(), AppendError> {
         let epoch = self.latest_epoch().unwrap_or(next.partition_leader_epoch);
         while let Some(filler) = gap::filler(self.end_offset(), next.base_offset, epoch) {
-            self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms)?;
+            self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms, 0)?;
         }
         Ok(())
     }
@@ -271,6 +286,7 @@ impl Log {
         config: &LogConfig,
         (batch, stored_header): (&[u8], BatchHeader),
         now_ms: i64,
+        age_seconds: i64,
     ) -> Result<Appended, AppendError> {
         let state = self.state.borrow_mut();
         self.check_room(batch.len())?;
@@ -283,6 +299,7 @@ impl Log {
                 .flatten(),
             now_ms,
             is_from_leader: true,
+            age_seconds,
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -322,7 +339,7 @@ impl Log {
         );
         let producers_before = state.producers.len();
         let arrival = Arrival {
-            second: current_second(),
+            second: current_second() - entry.age_seconds,
             is_admitted: !entry.is_from_leader,
         };
         state.note_producer(stored_header, entry.end, entry.now_ms, arrival);
