@@ -153,9 +153,9 @@ pub struct PushResult {
 impl Default for PushResult {
     fn default() -> Self {
         Self {
-            error_code: 35,
-            last_epoch: 0,
-            end_offset: 0,
+            error_code: 0,
+            last_epoch: -1,
+            end_offset: -1,
         }
     }
 }

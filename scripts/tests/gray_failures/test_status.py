@@ -102,7 +102,7 @@ def test_a_leader_that_its_followers_cannot_reach_may_be_stopped(cluster):
         cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=MIN_ISR_2)
         cluster.admin.create_topic("other", assignment=[[2, 3]])
         kcat.produce(leader, "t", ["committed"])
-    kcat.produce(leader, "t", ["uncommitted"], "-X", "acks=1")
+    kcat.produce(leader, "t", ["unreplicated"], "-X", "acks=1")
     assert "t-0: their high watermark has waited" in wait_for_message(cluster, "offline_partitions")
     assert "can reach the leader" in wait_for_message(cluster, "under_min_isr")
     assert status(cluster.bootstrap, "--can-stop", 2).exit_code == UNHEALTHY
@@ -111,4 +111,4 @@ def test_a_leader_that_its_followers_cannot_reach_may_be_stopped(cluster):
     leader.stop()
     cluster.admin.wait_for_isr("t", {2, 3})
     kcat.produce(brokers[1], "t", ["later"])
-    assert kcat.consume(brokers[1], "t") == ["committed", "later"]
+    assert kcat.consume(brokers[1], "t") == ["committed", "unreplicated", "later"]
