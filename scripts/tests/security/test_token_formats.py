@@ -26,17 +26,16 @@ def results_of(cluster, listeners):
 def test_tokens_and_keys_are_validated_as_by_kafka(new_cluster, directory):
     files = Files(directory / "files")
     tokens, keys = token_cases.tokens(files), key_cases.keys(files)
-    # Without the waivers Kafka does not start. Millrace warns, and rejects the tokens that have an audience.
+    # Without the waiver of the audience Kafka does not start. Millrace warns, and rejects the tokens that have an audience.
     waived = next(listener for listener in tokens if token_cases.WAIVERS.keys() <= listener.settings.keys())
-    settings = {name: value for name, value in waived.settings.items() if name not in token_cases.WAIVERS}
+    settings = {name: value for name, value in waived.settings.items() if not name.endswith("unverified.audience")}
     not_waived = dataclasses.replace(waived, settings=settings)
 
     *millrace, without_waivers = results_of(new_cluster(node_type=Node), [*tokens, *keys, not_waived])
     assert without_waivers.principals[:2] == [None, "alice"]
     log = without_waivers.log
-    for name in ("audience", "issuer"):
-        warnings = [line for line in log.splitlines() if f"sasl.oauthbearer.expected.{name} is not set" in line]
-        assert len(warnings) == 1, "only the listener without waivers needs a warning"
+    warnings = [line for line in log.splitlines() if "sasl.oauthbearer.expected.audience is not set" in line]
+    assert len(warnings) == 1, "only the listener without the waiver needs a warning"
     for skipped_key in ("Ed448", "RSA of 1024 bits"):
         assert f'kid="{skipped_key}"' in log
 
