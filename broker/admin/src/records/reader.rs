@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use protocol::messages::{FetchRequest, fetch_response};
+use protocol::messages::{FetchRequest, FetchResponse, fetch_response};
 use protocol::records::{
     BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, TimestampType,
     check_crc, records_of,
@@ -257,7 +257,6 @@ impl Reader {
                 topic_id: self.topic_ids.id_of(&topic),
                 topic,
                 partitions,
-                ..Default::default()
             });
             fastrand::shuffle(&mut topics);
             FetchRequest {
@@ -271,9 +270,17 @@ impl Reader {
         })?;
         fastrand::shuffle(&mut requests);
         requests.truncate(self.leaders_max);
+        self.partitions_of(cluster.call_all_identifying(&requests, by_topic_id)?)
+    }
+
+    /// The partitions of these responses, sorted by name.
+    fn partitions_of(
+        &self,
+        responses: impl IntoIterator<Item = FetchResponse>,
+    ) -> Result<Vec<Fetched>> {
         let mut found = Vec::new();
         let names = self.topic_ids.names_by_id();
-        for mut response in cluster.call_all_identifying(&requests, by_topic_id)? {
+        for mut response in responses {
             check(response.error_code)?;
             for topic in &mut response.responses {
                 if topic.topic.is_empty() {
