@@ -204,7 +204,7 @@ impl PeerReplica<'_> {
     /// The peer's offsets apply too, so that records which it has deleted do not return.
     fn continuation(&self, data: PartitionData) -> Option<Offer> {
         let has_deleted = data.log_start_offset > self.own.start_offset;
-        let epoch = first_epoch(&data).or(has_deleted.then_some(-1))?;
+        let epoch = first_epoch(&data).or_else(|| has_deleted.then_some(-1))?;
         let fetched = Fetched {
             high_watermark: data.high_watermark,
             log_start_offset: data.log_start_offset,
