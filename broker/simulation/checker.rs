@@ -16,7 +16,7 @@ use super::clients::values::{Key, Source, Value};
 use super::corruption::CorruptReplica;
 use super::electable::ElectableReplicas;
 use super::group_offsets::GroupOffsets;
-use super::leader_acks::LeaderAcks;
+use super::leader_acks::{LeaderAck, LeaderAcks};
 use super::refusals::Refusals;
 use super::world::{MachineId, World};
 
@@ -408,11 +408,14 @@ impl Checker {
                     break;
                 }
             }
-            let epoch_at = |offset| {
-                let (_, batch) = history.committed.range(..=offset).next_back()?;
-                (offset < batch.next_offset).then_some(batch.leader_epoch)
+            // A former leader that returns may commit its older records at the same offsets.
+            let settled_in = |record: &LeaderAck| {
+                let batches = history.committed.values();
+                let later = batches.filter(|batch| batch.next_offset > record.offset);
+                let mut epochs = later.map(|batch| batch.leader_epoch);
+                epochs.find(|epoch| *epoch >= record.epoch)
             };
-            let mut protected = self.leader_acks.must_survive(*id, epoch_at).into_iter();
+            let mut protected = self.leader_acks.must_survive(*id, settled_in).into_iter();
             let lost = protected.find(|record| {
                 record.offset >= history.deleted_before
                     && history.read.get(&record.offset) != Some(&record.value)

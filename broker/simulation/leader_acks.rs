@@ -120,18 +120,19 @@ impl LeaderAcks {
         is_lossless
     }
 
-    /// The records of a partition that must survive. `epoch_at` returns the epoch of what is committed at an offset.
+    /// The records of a partition that must survive. `settled_in` returns the first epoch that has committed a record's
+    /// offset or a later one, from the record's own epoch on.
     pub(crate) fn must_survive(
         &self,
         id: PartitionId,
-        epoch_at: impl Fn(i64) -> Option<i32>,
+        settled_in: impl Fn(&LeaderAck) -> Option<i32>,
     ) -> Vec<LeaderAck> {
         let partitions = self.partitions.borrow();
         let Some(history) = partitions.get(&id) else {
             return Vec::new();
         };
         let is_protected = |record: &LeaderAck| {
-            let epochs = record.epoch..epoch_at(record.offset).unwrap_or(i32::MAX);
+            let epochs = record.epoch..settled_in(record).unwrap_or(i32::MAX);
             !history
                 .lossy_epochs
                 .iter()
