@@ -60,7 +60,7 @@ impl PendingAppends {
     }
 
     /// Must be called right after the append, while the leader epoch is unchanged.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn add(&mut self, key: usize, partition: Rc<Partition>, appended: &Appended) {
         if self.replicating_since.is_none() && partition.has_followers() {
             self.replicating_since = Some(clock::monotonic());
@@ -85,25 +85,16 @@ impl PendingAppends {
             if append.is_acknowledged() {
                 continue;
             }
-            let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
-            let left = |timeout: Duration| {
-                let since = self.replicating_since.unwrap_or_else(clock::latest);
-                timeout.saturating_sub(clock::latest().saturating_sub(since))
-            };
+            // Few locals, because each is part of the allocation of every produce request.
             let waited = match self.until {
-                Until::Committed(timeout) => partition.committed(end, epoch, left(timeout)).await,
+                Until::Committed(timeout) => append.committed(self.left_of(timeout)).await,
                 Until::Leader(timeout) if append.needs_commit => {
-                    let waiting = Box::pin(partition.handed_over(end, epoch, left(timeout)));
-                    if let Err(error) = waiting.await {
+                    if let Err(error) = Box::pin(append.handed_over(self.left_of(timeout))).await {
                         fail(append.key, error);
                     }
                     continue;
                 }
-                Until::Durable | Until::Leader(_) => {
-                    partition
-                        .wait_for_watermark(partition.log.durable(), end, epoch)
-                        .await
-                }
+                Until::Durable | Until::Leader(_) => append.durable().await,
             };
             match waited {
                 Ok(()) => assert!(
@@ -114,9 +105,27 @@ impl PendingAppends {
             }
         }
     }
+
+    fn left_of(&self, timeout: Duration) -> Duration {
+        let since = self.replicating_since.unwrap_or_else(clock::latest);
+        timeout.saturating_sub(clock::latest().saturating_sub(since))
+    }
 }
 
 impl PendingAppend {
+    fn durable(&self) -> impl Future<Output = Result<(), ErrorCode>> {
+        let durable = self.partition.log.durable();
+        (self.partition).wait_for_watermark(durable, self.end, self.leader_epoch)
+    }
+
+    fn committed(&self, timeout: Duration) -> impl Future<Output = Result<(), ErrorCode>> {
+        (self.partition).committed(self.end, self.leader_epoch, timeout)
+    }
+
+    fn handed_over(&self, timeout: Duration) -> impl Future<Output = Result<(), ErrorCode>> {
+        (self.partition).handed_over(self.end, self.leader_epoch, timeout)
+    }
+
     fn is_acknowledged(&self) -> bool {
         let partition = &self.partition;
         let watermark = if self.needs_commit {

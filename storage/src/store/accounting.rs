@@ -16,11 +16,13 @@ pub(super) struct AccountShare {
 
 impl Store {
     /// Whether only the writers that may use the reserve continue.
+    #[inline]
     pub fn lacks_space(&self) -> bool {
         self.options.account.is_below_reserve() || self.is_disk_full()
     }
 
     /// Accounts for bytes that are about to be written. Returns false if they must not be, for lack of space.
+    #[inline]
     pub fn take_space(&self, bytes: usize) -> bool {
         if self.lacks_space() {
             return false;

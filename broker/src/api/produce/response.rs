@@ -28,6 +28,7 @@ const ERRORS_WITH_LOG_START: [ErrorCode; 7] = [
     ErrorCode::InvalidTxnState,
 ];
 
+#[inline(always)]
 pub(super) fn needs_log_start(outcome: &ProduceOutcome) -> bool {
     ERRORS_WITH_LOG_START.contains(&outcome.error_code)
 }

@@ -10,7 +10,7 @@ use crate::log::Log;
 use crate::log::producer_state::eviction::{
     EVICTED_ONE_IN, LastWrite, idle_before, newest_to_evict,
 };
-use crate::log::producer_state::producers::{Expiry, Producers};
+use crate::log::producer_state::producers::{Arrival, Expiry, Producers};
 
 /// The batches that were in flight behind a refused one arrive much sooner.
 const REFUSAL_SECONDS: i64 = 60;
@@ -22,6 +22,26 @@ const STORE_LIMIT: &str = "millrace.memory.bytes";
 #[inline]
 pub(crate) fn current_second() -> i64 {
     (clock::latest_nanos() / 1_000_000_000).cast_signed()
+}
+
+impl Arrival {
+    /// Of a batch that this broker appends now as the leader.
+    #[inline]
+    pub(crate) fn admitted() -> Self {
+        Self {
+            second: current_second(),
+            is_admitted: true,
+        }
+    }
+
+    /// Of a batch that a follower appends now, so long after its producer has written it.
+    #[inline]
+    pub(crate) fn copied(age_seconds: i64) -> Self {
+        Self {
+            second: current_second() - age_seconds,
+            is_admitted: false,
+        }
+    }
 }
 
 impl Log {

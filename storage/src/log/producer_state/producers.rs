@@ -99,6 +99,7 @@ impl Producers {
     ///
     /// # Errors
     /// The sequence leaves a gap or goes back, or the epoch is stale.
+    #[inline(always)]
     pub fn check(&self, header: &BatchHeader, expiry: Expiry) -> Result<Sequence, SequenceError> {
         if !header.has_producer_id() {
             return Ok(Sequence::New);
@@ -212,6 +213,7 @@ impl Producers {
 
     /// Records an appended batch, with its final offsets. Expiration also depends on `now_ms`, because records may have old
     /// timestamps.
+    #[inline(always)]
     pub fn record(&mut self, header: &BatchHeader, now_ms: i64, arrival: Arrival) {
         if !header.has_producer_id() {
             return;

@@ -6,7 +6,6 @@ use std::rc::Rc;
 use protocol::records::{BatchError, BatchHeader, NO_SEQUENCE, ValidBatch, check_crc};
 use thiserror::Error;
 
-use crate::log::producer_state::idle_producers::current_second;
 use crate::log::producer_state::producers::{Arrival, Expiry, Sequence, SequenceError};
 use crate::log::producer_state::transactions::{Marker, TransactionEnd};
 use crate::log::state::State;
@@ -84,9 +83,7 @@ struct Entry<'a> {
     /// The transaction result, if the batch is a marker.
     end: Option<TransactionEnd>,
     now_ms: i64,
-    is_from_leader: bool,
-    /// How long ago its producer has written it.
-    age_seconds: i64,
+    arrival: Arrival,
 }
 
 impl Log {
@@ -128,6 +125,7 @@ impl Log {
     }
 
     /// Takes the space for an append from the directory's account. Returns false if the append must be refused.
+    #[inline]
     pub fn take_space(&self, bytes: usize) -> bool {
         self.store.take_space(bytes) || self.config.get().uses_reserve
     }
@@ -202,8 +200,7 @@ impl Log {
             ),
             end: None,
             now_ms,
-            is_from_leader: false,
-            age_seconds: 0,
+            arrival: Arrival::admitted(),
         };
         Ok(Appended {
             log_append_time_ms: writer::log_append_time_of(rewrite),
@@ -230,8 +227,7 @@ impl Log {
             stored_header,
             end: Some(marker.end),
             now_ms,
-            is_from_leader: false,
-            age_seconds: 0,
+            arrival: Arrival::admitted(),
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -298,8 +294,7 @@ impl Log {
                 .then(|| TransactionEnd::of_batch(batch, &stored_header))
                 .flatten(),
             now_ms,
-            is_from_leader: true,
-            age_seconds,
+            arrival: Arrival::copied(age_seconds),
         };
         Ok(self.enter(state, &entry, config))
     }
@@ -338,11 +333,7 @@ impl Log {
             config,
         );
         let producers_before = state.producers.len();
-        let arrival = Arrival {
-            second: current_second() - entry.age_seconds,
-            is_admitted: !entry.is_from_leader,
-        };
-        state.note_producer(stored_header, entry.end, entry.now_ms, arrival);
+        state.note_producer(stored_header, entry.end, entry.now_ms, entry.arrival);
         let is_new_producer = state.producers.len() > producers_before;
         let after = before + entry.batch.len() as u64;
         let blocks = (taken > 0).then(|| state.active().tail.blocks() - blocks_before);
