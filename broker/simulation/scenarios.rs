@@ -3,7 +3,7 @@
 
 use super::clients::producer::Acks;
 use super::clients::scripted::ScriptedRequest::{
-    self, DeleteRecords, MoveToDirectory, Produce, Reassign,
+    self, DeleteRecords, MoveToDirectory, Offer, Produce, Reassign,
 };
 use super::controller::CONTROLLERS;
 use super::corruption::{Corruption, CorruptionKind};
@@ -82,6 +82,19 @@ fn a_shutdown_waits_for_acknowledged_records() {
         Planned::during(1_100..1_900, delay(1, 2)),
         request(1_110, 1, Produce(3, Acks::Leader)),
         Planned::during(1_300..4_000, Fault::ControlledShutdown { broker: 1 }),
+    ];
+    assert_reaches(&plan_of(topic_on(&[1, 2]), script), "handovers");
+}
+
+/// The request of broker 1 for a successor is on its way for so long that it appends again, and its follower gets nothing.
+#[test]
+fn a_leader_acknowledges_nothing_alone_during_a_slow_election() {
+    let script = vec![
+        request(1_000, 1, Produce(2, Acks::All)),
+        Planned::during(1_250..1_750, delay(1, CONTROLLERS[0])),
+        Planned::during(1_300..4_000, Fault::ControlledShutdown { broker: 1 }),
+        Planned::during(1_500..2_300, delay(1, 2)),
+        request(1_600, 1, Offer),
     ];
     assert_reaches(&plan_of(topic_on(&[1, 2]), script), "handovers");
 }

@@ -16,6 +16,8 @@ use crate::simulation::world::MachineId;
 pub(crate) enum ScriptedRequest {
     /// Produces this many batches of one record, one after the other.
     Produce(u64, Acks),
+    /// Produces one record with `acks=1`, which the broker may refuse.
+    Offer,
     /// Deletes the records before this offset.
     DeleteRecords(i64),
     /// Reassigns the partition to these brokers.
@@ -49,6 +51,10 @@ async fn error_code_of(
     match request {
         ScriptedRequest::Produce(batches, acks) => {
             produce(client, broker, (id, &topic), batches, acks).await
+        }
+        ScriptedRequest::Offer => {
+            let error_code = produce(client, broker, (id, &topic), 1, Acks::Leader).await;
+            error_code.map(|_| ErrorCode::None.code())
         }
         ScriptedRequest::DeleteRecords(offset) => {
             client.delete_before(broker, (id, topic), offset).await
