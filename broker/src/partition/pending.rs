@@ -15,8 +15,9 @@ use super::Partition;
 pub(crate) enum Until {
     /// They are durable on this broker.
     Durable,
-    /// Like `Durable`, and like `Committed` while the leader hands over.
-    Leader(Duration),
+    /// Like `Durable`, and like `Committed` while the leader hands over. A second `Duration` would grow this type, and take
+    /// the allocation of a produce request beyond the allocator's fast path of 1 KiB.
+    Leader { timeout_ms: u32 },
     /// They are durable here and on every member of the ISR, within this timeout.
     Committed(Duration),
 }
@@ -56,7 +57,7 @@ impl PendingAppends {
     /// Whether an append to this partition gets `NOT_LEADER_OR_FOLLOWER` already.
     #[inline]
     pub(crate) fn is_too_late_for(&self, partition: &Partition) -> bool {
-        matches!(self.until, Until::Leader(_)) && partition.awaits_successor()
+        matches!(self.until, Until::Leader { .. }) && partition.awaits_successor()
     }
 
     /// Must be called right after the append, while the leader epoch is unchanged.
@@ -71,7 +72,7 @@ impl PendingAppends {
             end,
             needs_commit: match self.until {
                 Until::Durable => false,
-                Until::Leader(_) => !partition.acknowledges_alone(end),
+                Until::Leader { .. } => !partition.acknowledges_alone(end),
                 Until::Committed(_) => true,
             },
             leader_epoch: partition.leader_epoch(),
@@ -88,13 +89,14 @@ impl PendingAppends {
             // Few locals, because each is part of the allocation of every produce request.
             let waited = match self.until {
                 Until::Committed(timeout) => append.committed(self.left_of(timeout)).await,
-                Until::Leader(timeout) if append.needs_commit => {
-                    if let Err(error) = Box::pin(append.handed_over(self.left_of(timeout))).await {
+                Until::Leader { timeout_ms } if append.needs_commit => {
+                    let left = self.left_of(Duration::from_millis(timeout_ms.into()));
+                    if let Err(error) = Box::pin(append.handed_over(left)).await {
                         fail(append.key, error);
                     }
                     continue;
                 }
-                Until::Durable | Until::Leader(_) => append.durable().await,
+                Until::Durable | Until::Leader { .. } => append.durable().await,
             };
             match waited {
                 Ok(()) => assert!(
@@ -107,8 +109,9 @@ impl PendingAppends {
     }
 
     fn left_of(&self, timeout: Duration) -> Duration {
-        let since = self.replicating_since.unwrap_or_else(clock::latest);
-        timeout.saturating_sub(clock::latest().saturating_sub(since))
+        self.replicating_since.map_or(timeout, |since| {
+            timeout.saturating_sub(clock::latest().saturating_sub(since))
+        })
     }
 }
 

@@ -82,7 +82,6 @@ impl Store {
     }
 
     /// Whether the journal has room for an entry that carries so many bytes.
-    #[inline]
     pub(crate) fn fits(&self, bytes: usize) -> bool {
         self.has_room_for(entry_bytes(bytes as u64))
     }

@@ -252,10 +252,10 @@ fn state_bytes(request: &ProduceRequest) -> usize {
 
 /// What the response waits for. Whatever `acks` is, the records must be durable on this broker first.
 fn until(request: &ProduceRequest) -> Until {
-    let timeout = u64::try_from(request.timeout_ms).unwrap_or(0);
+    let timeout_ms = u32::try_from(request.timeout_ms).unwrap_or(0);
     match request.acks {
-        ACKS_ALL => Until::Committed(Duration::from_millis(timeout)),
-        ACKS_LEADER => Until::Leader(Duration::from_millis(timeout)),
+        ACKS_ALL => Until::Committed(Duration::from_millis(timeout_ms.into())),
+        ACKS_LEADER => Until::Leader { timeout_ms },
         _ => Until::Durable,
     }
 }

@@ -99,7 +99,6 @@ impl Producers {
     ///
     /// # Errors
     /// The sequence leaves a gap or goes back, or the epoch is stale.
-    #[inline(always)]
     pub fn check(&self, header: &BatchHeader, expiry: Expiry) -> Result<Sequence, SequenceError> {
         if !header.has_producer_id() {
             return Ok(Sequence::New);
