@@ -12,7 +12,6 @@ pytest_plugins = [
     "harness.plugin.cpu_times",
     "harness.plugin.fixtures",
     "harness.plugin.isolation",
-    "harness.plugin.release",
     "harness.plugin.selection",
     "harness.plugin.session",
 ]

@@ -1,6 +1,6 @@
 """The marker `needs`: a test's components are installed before it starts.
 
-A test that needs a program from conda-forge belongs to the release check."""
+Such a test is `long`, so that scripts/test installs only what the other tests use."""
 
 import functools
 import subprocess
@@ -10,14 +10,10 @@ import pytest
 import paths
 from skips import SKIPPED_STATUS
 
-# scripts/install gets these from conda-forge, which scripts/test must not depend on.
-FROM_CONDA_FORGE = {"arm64", "helm", "kubernetes", "minio", "old-clients"}
-
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    needed = {component for marker in item.iter_markers("needs") for component in marker.args}
-    if needed & FROM_CONDA_FORGE:
-        item.add_marker("release")
+    if item.get_closest_marker("needs"):
+        item.add_marker("long")
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -14,7 +14,7 @@ from tests.authorization.matrix import BROKEN_AT_CONTROLLER, OF_BROKERS, WITHOUT
 from tests.authorization.pair import Pair
 
 # The values of allow.everyone.if.no.acl.found.
-DEFAULT_PERMISSIONS = [pytest.param(False, id="closed"), pytest.param(True, id="open", marks=pytest.mark.release)]
+DEFAULT_PERMISSIONS = [pytest.param(False, id="closed"), pytest.param(True, id="open", marks=pytest.mark.long)]
 # Members are assigned at once. They stay without heartbeats, and connections without requests, until the tests end.
 GROUP_TIMES = {"session.timeout": LONG_SESSION_MS, "max.session.timeout": LONG_SESSION_MS, "assignment.interval": 0}
 SETTINGS = {

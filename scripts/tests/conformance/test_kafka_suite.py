@@ -26,7 +26,7 @@ SHORT_SELECTION = "|".join(
     ("selection", "runners"),
     [
         pytest.param(SHORT_SELECTION, 1, id="short"),
-        pytest.param("", 6, id="all", marks=[pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(7200)]),
+        pytest.param("", 6, id="all", marks=[pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(7200)]),
     ],
 )
 def test_kafkas_integration_tests(request, selection, runners):

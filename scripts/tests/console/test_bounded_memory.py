@@ -287,7 +287,7 @@ def exercise(client):
         slow_writers(client)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_every_route_responds_to_hostile_data_or_names_a_limit(cluster):
     admin = cluster.admin

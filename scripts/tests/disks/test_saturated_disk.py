@@ -34,7 +34,7 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
     wait_until(lambda: node.metric("millrace_log_dir_direct_write_ratio") == 0, "the idle disk uses the journal again")
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("durability", "seconds"), [("durable", 300), ("relaxed", 60)])

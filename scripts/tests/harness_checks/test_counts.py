@@ -80,7 +80,7 @@ def broker_with_symbols(monkeypatch):
         monkeypatch.setattr(paths, "MILLRACE", paths.ROOT / "target/release/millrace")
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.needs("counters")
 @pytest.mark.usefixtures("broker_with_symbols")
 @pytest.mark.parametrize("name", LOADS)
@@ -90,7 +90,7 @@ def test_a_load_runs_on_real_nodes(name):
     assert any("millrace::" in function for function in counts.functions)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.needs("counters")
 @pytest.mark.usefixtures("broker_with_symbols")
 def test_the_command_fails_on_a_rise_and_names_the_function(directory):

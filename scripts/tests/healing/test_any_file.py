@@ -62,7 +62,7 @@ WITH_COMPACTION = [
 MATRIX = [
     pytest.param(SAMPLE, 4, id="sample"),
     *(
-        pytest.param(faults, shards, marks=[pytest.mark.release, pytest.mark.timeout(3600)], id=f"{name}-{shards}")
+        pytest.param(faults, shards, marks=[pytest.mark.long, pytest.mark.timeout(3600)], id=f"{name}-{shards}")
         for name, faults in [(PLAIN, {PLAIN: ALL}), (COMPACTED, {PLAIN: ALL[:1], COMPACTED: WITH_COMPACTION})]
         for shards in (4, 1)
     ),

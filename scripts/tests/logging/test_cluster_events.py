@@ -215,7 +215,7 @@ def test_the_retirement_of_a_node_is_logged(cluster):
     stop(first, second)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("timeouts", [RAISED_TIMEOUTS, {}], ids=["raised-timeouts", "default-timeouts"])

@@ -228,7 +228,7 @@ def test_plugins_and_old_formats_are_reported_and_a_dynamic_voter_is_replaced(cl
     assert (operator.read_all("old"), operator.read_all("new")) == (["ancient"], ["first"])
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_three_nodes_in_racks_are_migrated_and_rolled_back_under_load(cluster, own_scripts):
     for rack in ("r1", "r2", "r3"):

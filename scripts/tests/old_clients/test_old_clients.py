@@ -12,7 +12,7 @@ from harness import BROKER, CONTROLLER, TIMEOUT, KafkaNode, Node, error_codes, r
 from harness.admin import TIMEOUT_MS
 from tests.old_clients.catalog import CLIENTS
 
-pytestmark = [pytest.mark.release, pytest.mark.needs("old-clients")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("old-clients")]
 
 SETTINGS = {"auto.create.topics.enable": False, "offsets.topic.num.partitions": 4}
 SHARDS = 4

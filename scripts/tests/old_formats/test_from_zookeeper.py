@@ -143,7 +143,7 @@ def write_and_migrate_to_kraft(kafka, controllers, zookeeper):
     return cluster_id
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.needs(f"kafka-{RELEASE}")
 def test_records_and_offsets_are_unchanged_with_no_kafka_process_left(new_cluster):

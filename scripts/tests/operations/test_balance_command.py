@@ -180,7 +180,7 @@ def check_move_without_source(cluster):
     "node_type",
     [
         pytest.param(Node, id="millrace", marks=pytest.mark.long),
-        pytest.param(KafkaNode, id="kafka", marks=[pytest.mark.release, pytest.mark.timeout(1800)]),
+        pytest.param(KafkaNode, id="kafka", marks=[pytest.mark.long, pytest.mark.timeout(1800)]),
     ],
 )
 def test_three_brokers_grow_to_five_under_load_through_a_stall_and_kills(request, cluster, node_type, own_scripts):

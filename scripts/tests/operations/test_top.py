@@ -111,7 +111,7 @@ def test_the_load_needs_describe_on_the_cluster(cluster: Cluster) -> None:
     assert "needs Describe on the cluster" in top(cluster)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_cluster_with_room_has_no_limit(cluster: Cluster) -> None:
     cluster.start(3)
@@ -126,7 +126,7 @@ def test_a_cluster_with_room_has_no_limit(cluster: Cluster) -> None:
         assert {client["client_id"] for client in status["load"]["clients"]} == {"rdkafka"}
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_hot_key(cluster: Cluster) -> None:
     [node] = cluster.start()
@@ -138,7 +138,7 @@ def test_a_hot_key(cluster: Cluster) -> None:
     wait_until(lambda: not statuses(cluster)[1]["limits"], "the limit goes away", NAMED_WITHIN_SECONDS)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_tiny_batches(cluster: Cluster) -> None:
     [node] = cluster.start(shards=1)
@@ -149,7 +149,7 @@ def test_tiny_batches(cluster: Cluster) -> None:
     assert 'client "sensor"' in limit["advice"] and "linger.ms" in limit["advice"]
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_bandwidth_limit(cluster: Cluster) -> None:
     [node] = cluster.start(limits=OWN_DISK)
@@ -160,7 +160,7 @@ def test_a_bandwidth_limit(cluster: Cluster) -> None:
     assert "partition t-2" in limit["description"] and 'client "backup"' in limit["description"]
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_an_iops_limit(cluster: Cluster) -> None:
     """Each request is a commit on every shard."""
@@ -172,7 +172,7 @@ def test_an_iops_limit(cluster: Cluster) -> None:
     assert 'client "sensor"' in limit["description"] and "IOPS" in limit["advice"]
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_producer_with_five_small_batches_in_flight(cluster: Cluster) -> None:
     [node] = cluster.start(shards=1, limits=Limits(disk=SlowVolume(latency_seconds=0.003)))
@@ -183,7 +183,7 @@ def test_a_producer_with_five_small_batches_in_flight(cluster: Cluster) -> None:
     assert "batch.size" in limit["advice"] and "more partitions" in limit["advice"]
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_cpu_quota(cluster: Cluster) -> None:
     [node] = cluster.start(limits=Limits(cores=0.2))
@@ -201,7 +201,7 @@ def test_a_cpu_quota(cluster: Cluster) -> None:
     assert cpu < 0.3 and busy > 0.7
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_slow_follower(cluster: Cluster) -> None:
     leader, _, slow = cluster.add(), cluster.add(), cluster.add(limits=Limits(disk=Disk()))

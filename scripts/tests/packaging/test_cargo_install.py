@@ -42,7 +42,7 @@ def install(home):
     return home / "installed/bin"
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.timeout(BUILD_SECONDS + 900)
 def test_cargo_install_gives_a_broker_that_serves_a_client_and_the_headline_figures(home, cluster):

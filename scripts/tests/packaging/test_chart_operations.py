@@ -99,7 +99,7 @@ def scale_up_and_down(release):
     release.wait_for_members(3)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.needs("last-release")
 def test_no_record_is_lost_from_the_last_release_to_the_uninstall(cleanup, directory):
     chart = CHART.relative_to(paths.ROOT)
@@ -204,7 +204,7 @@ def check_init_container_refuses(release):
         release.kubectl("delete", "statefulset", "--all", "--cascade=foreground")
 
 
-@pytest.mark.release
+@pytest.mark.long
 def test_no_record_is_lost_by_a_power_cut_or_lost_volumes(release):
     hosts = NODE_ADDRESSES[::-1]
     release.install({"external": EXTERNAL["external"] | {"hosts": hosts}})
@@ -236,7 +236,7 @@ def change_volumes(release, pods, commands):
         release.execute(pod, "sh", "-c", f"cd {Path(MAINTENANCE_FILE).parent} && {commands} && rm {MAINTENANCE_FILE}")
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.parametrize("is_static", [False, True], ids=["dynamic", "static"])
 def test_two_empty_pods_create_no_cluster_beside_an_intact_one(release, is_static):
     release.install({"controllers": {"staticQuorum": is_static}})
@@ -270,7 +270,7 @@ def apply_manifest(release, file, replicas=3):
     return set(release.uids().values())
 
 
-@pytest.mark.release
+@pytest.mark.long
 def test_the_manifest_updates_its_earlier_version_scales_and_creates_a_cluster(release):
     earlier = apply_manifest(release, Path(__file__).with_name("earlier-manifest.yaml"))
     release.execute("millrace-0", "millrace", "topic", "create", "kept")

@@ -13,7 +13,7 @@ from tests.packaging.chart_release import AS_ADMIN, FIRST, NAME, NODE_PORT, ON_K
 from tests.packaging.containers import HTTP_PORT
 from tests.packaging.helm_chart import LOAD_BALANCER, NAMESPACE, SASL, TLS
 
-pytestmark = [pytest.mark.release, *ON_KUBERNETES]
+pytestmark = [pytest.mark.long, *ON_KUBERNETES]
 
 CONTROLLER = f"{NAME}-controller-0"
 DOMAIN = f"{NAMESPACE}.svc"

@@ -146,7 +146,7 @@ def test_the_service_formats_nothing_after_an_upgrade_from_a_release_that_kept_n
     node.assert_needs_formatting()
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_the_installed_package_serves_a_client_and_prints_the_headline_figures(node):
     node.shell(f"{INSTALL} /packages/*.deb")

@@ -18,7 +18,7 @@ from harness.raw_load import request_frame
 from tests.packaging.emulator import Guest, expect, expect_complete_loads
 
 # The guest's deadlines are in real time.
-pytestmark = [pytest.mark.release, pytest.mark.alone, pytest.mark.needs("systems", "qemu")]
+pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.needs("systems", "qemu")]
 
 VERSIONS = ["5.10", "6.1"]
 CODECS = ("gzip", "snappy", "lz4", "zstd")

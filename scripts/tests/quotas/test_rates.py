@@ -148,7 +148,7 @@ def measure_rates(loads):
     return rates
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_every_rate_is_close_to_its_quota(new_cluster):
     def start_cluster():

@@ -91,7 +91,7 @@ def digest(replica):
     ("shards", "mailbox_messages", "seconds"),
     [
         pytest.param(4, 16, 6, id="small-mailbox"),
-        *(pytest.param(shards, None, 300, id=f"{shards}-shards", marks=pytest.mark.release) for shards in (2, 4, 16)),
+        *(pytest.param(shards, None, 300, id=f"{shards}-shards", marks=pytest.mark.long) for shards in (2, 4, 16)),
     ],
 )
 def test_no_request_times_out_and_no_record_is_lost_or_duplicated(cluster, shards, mailbox_messages, seconds):

@@ -102,7 +102,7 @@ def test_no_record_is_lost_in_elections_beside_apache_kafka(cluster):
     check_elections(cluster, BROKER_IDS)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.needs("release-1.1")
 def test_no_record_is_lost_in_elections_beside_version_1_1(cluster):
     cluster.add()

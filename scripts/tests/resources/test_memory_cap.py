@@ -32,7 +32,7 @@ class Size:
         return consumer * 7 % (self.backlog // PARTITIONS // BATCH_BYTES // 2)
 
 
-FULL_SIZE = [pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(1800)]
+FULL_SIZE = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1800)]
 SIZES = [
     pytest.param(Size(512 * MIB, 2, readers=16, stalled=120, backlog=256 * MIB), id="512MiB"),
     pytest.param(Size(GIB, 2, readers=250, stalled=250, backlog=GIB), id="1GiB", marks=FULL_SIZE),

@@ -52,7 +52,7 @@ def test_free_memory_keeps_the_records_of_one_partition(cluster: Cluster) -> Non
     assert node.disk_bytes_read() - before < MIB
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_consumer_that_is_2_gb_behind_reads_nothing_from_the_disk(cluster: Cluster) -> None:
     """The machine needs 16 GiB of free memory. Older records have filled the tail before."""

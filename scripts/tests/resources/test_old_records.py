@@ -32,7 +32,7 @@ def read_concurrently(node, readers, partitions, offsets):
 
 @with_and_without_tls
 @pytest.mark.parametrize(
-    "stored", [48 * MIB, pytest.param(2 * GIB, marks=[pytest.mark.release, pytest.mark.alone])], ids=["48MiB", "2GiB"]
+    "stored", [48 * MIB, pytest.param(2 * GIB, marks=[pytest.mark.long, pytest.mark.alone])], ids=["48MiB", "2GiB"]
 )
 def test_five_readers_share_one_disk_read(cluster, stored, tls):
     """Half of each partition is in its active segment."""
@@ -133,7 +133,7 @@ def test_a_stalled_consumer_never_gets_the_records_of_a_recreated_topic(cluster)
     ("partitions", "segment_bytes", "rss_max"),
     [
         pytest.param(600, 64 * MIB, 128 * MIB, id="40GB"),
-        pytest.param(4000, GIB, GIB, id="4TB", marks=[pytest.mark.release, pytest.mark.alone]),
+        pytest.param(4000, GIB, GIB, id="4TB", marks=[pytest.mark.long, pytest.mark.alone]),
     ],
 )
 def test_large_logs_start_and_serve_old_offsets(cluster, partitions, segment_bytes, rss_max, is_sealed):

@@ -93,7 +93,7 @@ def test_a_replica_that_could_not_be_opened_stays_and_serves(cluster, damage, re
     assert shards_of(first, "t", kept) == dict.fromkeys(kept, 1)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_a_leader_stays_while_its_follower_lags(cluster: Cluster) -> None:
     """The ISR keeps the follower for 30 s, and commits nothing meanwhile."""
@@ -111,7 +111,7 @@ def test_a_leader_stays_while_its_follower_lags(cluster: Cluster) -> None:
         wait_until(lambda: leader.metric(MOVED) == 1, "the replica moves when the follower is back")
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     old = cluster.start(3, shards=4, settings={DELAY: 10_000})
@@ -130,7 +130,7 @@ def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     assert any(node.metric(MOVED) for node in old)
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     [node] = cluster.start(shards=4, settings=FREQUENT_RETENTION)
@@ -149,7 +149,7 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     assert leaders_by_shard(cluster, node, "t") == [2, 2, 2, 2]
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 def test_an_even_load_causes_no_move(cluster: Cluster) -> None:
     cluster.start(3, shards=4, settings={DELAY: 15_000, **FREQUENT_RETENTION})

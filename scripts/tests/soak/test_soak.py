@@ -147,7 +147,7 @@ def leftovers(node, workload):
     "profile",
     [
         pytest.param(MINUTES, id="minutes", marks=pytest.mark.early),
-        pytest.param(HOUR, id="hour", marks=[pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(4800)]),
+        pytest.param(HOUR, id="hour", marks=[pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(4800)]),
     ],
 )
 def test_resources_level_off(cluster, pytestconfig, profile):

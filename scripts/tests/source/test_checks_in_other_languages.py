@@ -8,7 +8,7 @@ from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
 from harness.commands import run_script
 
 
-@pytest.mark.release
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.timeout(2 * BUILD_AND_RUN_SECONDS)
 def test_the_lints_and_the_rust_tests():

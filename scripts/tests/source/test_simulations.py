@@ -8,7 +8,7 @@ from harness.commands import run_script
 SEEDS, SEEDS_PER_TEST = 10_000, 1000
 
 # The optimized build and the simulations use every core.
-pytestmark = [pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(BUILD_AND_RUN_SECONDS)]
+pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(BUILD_AND_RUN_SECONDS)]
 
 
 @pytest.mark.parametrize(("crate", "example"), [("storage", "simulate"), ("raft", "simulate_cluster")])

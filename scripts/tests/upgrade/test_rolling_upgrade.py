@@ -9,7 +9,7 @@ from harness import BROKER, COMBINED, Background, VerifiedLoad, segments, wait_u
 from harness.earlier_releases import binary_of
 from tests.upgrade.group import Member
 
-pytestmark = [pytest.mark.release, pytest.mark.needs("old-release", "last-release", "release-1.1")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("old-release", "last-release", "release-1.1")]
 
 # scripts/install builds the same.
 COMMITS = ["b992135", "582ec24", "45643da8", "0330e88f"]

@@ -1,1 +1,0 @@
-"""The release check: every test, in parts that separate machines can run."""
