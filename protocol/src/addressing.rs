@@ -21,7 +21,7 @@ pub enum TopicRef {
 }
 
 /// The topics or partitions of a request. Many requests have one, which takes no allocation.
-pub type Entries<T> = SmallVec<[T; 1]>;
+pub type Entries<T> = SmallVec<T, 1>;
 
 /// A topic and its range of a flat list of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -41,7 +41,7 @@ pub(crate) struct LongRequest<'a, M: Coordinated, R> {
     running: &'a Rc<Running<M>>,
     shard: &'a Rc<Shard>,
     pieces: Pieces<'a>,
-    parts: SmallVec<[Part<'a, R>; 1]>,
+    parts: SmallVec<Part<'a, R>, 1>,
 }
 
 impl<'a, M: Coordinated, R: 'a> LongRequest<'a, M, R> {

@@ -23,7 +23,7 @@ pub(crate) enum Until {
 }
 
 pub(crate) struct PendingAppends {
-    appends: SmallVec<[PendingAppend; 1]>,
+    appends: SmallVec<PendingAppend, 1>,
     until: Until,
     /// The first append to a partition with followers starts the timeout.
     replicating_since: Option<Duration>,

@@ -43,7 +43,7 @@ pub(super) enum Retry {
 }
 
 struct Job {
-    ids: SmallVec<[PartitionId; 4]>,
+    ids: SmallVec<PartitionId, 4>,
     /// The index of the log directory that it waits for; `None` for the remote tier.
     directory: Option<usize>,
     /// The memory that it holds.
@@ -109,7 +109,7 @@ impl Fetcher {
             let is_detached = wait != WriteWait::Always && update.appended_request().is_none();
             (shard.disks.of(update.partition.log()), is_detached)
         };
-        let mut jobs: SmallVec<[Job; 1]> = SmallVec::new();
+        let mut jobs: SmallVec<Job, 1> = SmallVec::new();
         while let Some(first) = updates.iter().map(job_of).min() {
             let others = updates.extract_if(.., |update| job_of(update) != first);
             let others = others.collect();
@@ -202,7 +202,7 @@ impl Fetcher {
             let partition = self.followed(*id);
             partition.is_some_and(|partition| shard.disks.of(partition.log()) == directory)
         };
-        let ids: SmallVec<_> = self
+        let ids: SmallVec<_, _> = self
             .plan
             .borrow()
             .fetchable()

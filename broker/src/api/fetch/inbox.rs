@@ -59,7 +59,7 @@ impl Shared {
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// Reads whose partitions have changed since. Their watches are off until the next read.
-    pub(super) notices: SmallVec<[ReadId; 4]>,
+    pub(super) notices: SmallVec<ReadId, 4>,
     /// New records. Their watches continue after them.
     pub(super) pushed: Vec<ReadResult>,
 }

@@ -45,7 +45,7 @@ pub(super) struct SessionWatches {
     route: Route,
     by_slot: RefCell<HashMap<usize, Rc<Watch>>>,
     /// The notices that wait in the outbox.
-    fired: RefCell<SmallVec<[ReadId; 4]>>,
+    fired: RefCell<SmallVec<ReadId, 4>>,
 }
 
 /// How notices reach a session.
@@ -189,7 +189,7 @@ impl SessionWatches {
         (watch.read.get().id == read).then(|| Rc::clone(watch))
     }
 
-    pub(super) fn take_fired(&self) -> SmallVec<[ReadId; 4]> {
+    pub(super) fn take_fired(&self) -> SmallVec<ReadId, 4> {
         self.fired.take()
     }
 

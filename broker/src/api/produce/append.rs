@@ -64,7 +64,7 @@ pub(super) fn append_all(
         ],
     );
     pending.reserve(appends.len());
-    let mut partitions = SmallVec::<[_; PARTITIONS_INLINE]>::new();
+    let mut partitions = SmallVec::<_, PARTITIONS_INLINE>::new();
     partitions.extend(appends.iter().map(|append| shard.partitions.get(append.id)));
     if appends.len() > 1 {
         // In a loop of their own, the cache misses overlap.

@@ -56,7 +56,7 @@ struct Produce {
     call: Call,
     request: ProduceRequest,
     /// For the partitions that have been validated: the error, or a placeholder until the batch is appended.
-    outcomes: SmallVec<[ProduceOutcome; 1]>,
+    outcomes: SmallVec<ProduceOutcome, 1>,
     /// The batches that this shard has appended at once, by their positions in the request.
     local: PendingAppends,
     /// The others.
@@ -76,7 +76,7 @@ enum Sent {
 struct Progress {
     /// The position in the request from which `appends` has the valid batches. The earlier ones are with their owners.
     first_position: usize,
-    appends: SmallVec<[Append; 1]>,
+    appends: SmallVec<Append, 1>,
     /// The batch after them, if it must wait to be validated.
     postponed: Option<Box<SlowBatch>>,
     /// How many of them are with their owners.

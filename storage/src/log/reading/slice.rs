@@ -269,7 +269,7 @@ impl LogPart {
 #[derive(Debug, Clone, Default)]
 pub struct LogSlice {
     /// A read from the end of a log usually has one.
-    pub parts: SmallVec<[LogPart; 1]>,
+    pub parts: SmallVec<LogPart, 1>,
     /// The total size of all parts.
     pub bytes: usize,
     /// The exclusive upper bound of the batches' offsets. Meaningless if the slice is empty.
