@@ -36,9 +36,10 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
 
 @pytest.mark.long
 @pytest.mark.alone
-@pytest.mark.timeout(1800)
-@pytest.mark.parametrize(("durability", "seconds"), [("durable", 300), ("relaxed", 60)])
-def test_twice_the_capacity_changes_no_leader_and_no_isr(cluster: Cluster, durability: str, seconds: int) -> None:
+@pytest.mark.parametrize("durability", ["durable", "relaxed"])
+def test_twice_the_capacity_changes_no_leader_and_no_isr(cluster: Cluster, durability: str) -> None:
+    """With its backlog the load takes two minutes, which is four times as long as a follower may lag."""
+    seconds = 60
     disk = Disk(bytes_per_second=15_000_000, iops=3000, size=20 * GIB)  # the generator also sends its backlog
     nodes = cluster.start(3, shards=4, limits=Limits(memory=GIB, disk=disk))
     cluster.admin.create_topic("t", 48, configs={"millrace.durability": durability})

@@ -47,6 +47,7 @@ class Sites:
         """It is killed at the end of the block."""
         more = ONE_REPLICA if len(self.standby.brokers) == 1 else ""
         file = write_mirror_properties(self.directory, self.primary, self.standby, more)
+        shorten_refresh_intervals(file)
         arguments = ["org.apache.kafka.connect.mirror.MirrorMaker", file]
         class_path = releases.class_path(releases.WITH_CONNECTORS)
         mirror = JvmServer("mirror", self.directory, arguments, class_path=class_path)
@@ -80,6 +81,11 @@ class Sites:
         wait_for(lambda: not self.missing_records() and not self.missing_records(RELAXED_TOPIC), "all is copied")
         wait_for(is_group_at_end, "the group has no lag on the standby")
         assert TOPIC in self.follow("Check the standby", block=1)
+
+
+def shorten_refresh_intervals(file):
+    """Only values change, so a setting that the page omits or misspells keeps its default of ten minutes."""
+    file.write_text(file.read_text().replace(".interval.seconds=30\n", ".interval.seconds=3\n"))
 
 
 def wait_for(condition, what):

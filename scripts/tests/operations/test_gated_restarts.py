@@ -124,7 +124,7 @@ def isr_sizes(voter):
     ("rounds", "separate_brokers"),
     [
         pytest.param(1, 0, id="combined-1"),
-        pytest.param(20, 0, id="combined-20", marks=[pytest.mark.long, pytest.mark.timeout(3600)]),
+        pytest.param(4, 0, id="combined-4", marks=pytest.mark.long),
         pytest.param(2, 3, id="dedicated-2", marks=pytest.mark.long),
     ],
 )

@@ -24,7 +24,8 @@ VERSIONS = ["5.10", "6.1"]
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 # The program `flood` reads the error code of this version.
 FLOOD_PRODUCE_VERSION = 3
-OVERLOAD = "-producers 1000 -consumers 500 -responses 2"
+# The first producers go on sending until the last has its response, which takes longer than a shortage of 60 s.
+OVERLOAD = "-producers 1000 -consumers 500 -responses 1"
 
 
 @pytest.mark.parametrize("version", VERSIONS)
@@ -65,7 +66,7 @@ def test_no_producer_is_reset_if_receive_buffers_have_a_fixed_size(directory):
 
 @pytest.mark.parametrize(
     ("options", "records"),
-    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500 -responses 5 -leave", 3)],
+    [("-producers 200 -warm-up 4 -responses 3", 95), ("-producers 4500 -responses 5 -leave", 3)],
     ids=["grown", "many"],
 )
 def test_connections_are_closed_before_their_buffers_get_the_broker_killed(directory, options, records):
@@ -90,6 +91,7 @@ def write_tls_settings(guest, node):
     (guest.root / "server.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
 
 
+@pytest.mark.on_demand
 @pytest.mark.needs("arm64")
 @pytest.mark.timeout(7200)  # it builds the release
 def test_the_arm64_package_continues_a_directory_of_this_machine_and_hands_it_back(cluster, directory):

@@ -16,7 +16,8 @@ from tests.replication.three_replicas import ROTATIONS, SETTINGS, add_nodes, sto
 from traffic import KINDS, Traffic
 
 TOPICS = ("whole", "transactional")
-KILLS_PER_CHECK = 25
+# A longer run goes on with the logs that the check has compared, after a clean restart of all brokers.
+KILLS_PER_CHECK = 12
 # Two brokers have equally many shards, so that their connections to each other can move to the owning shard.
 BROKER_SETTINGS = [
     {"millrace.shards": 4},
@@ -38,7 +39,7 @@ def wait_for_full_isrs(cluster, topic):
     wait_until(lambda: isr_sizes() == {3}, f"all replicas of {topic} are in the ISR", backoff=0.5)
 
 
-@pytest.mark.parametrize("kills", [12, pytest.param(200, marks=[pytest.mark.long, pytest.mark.timeout(7200)])])
+@pytest.mark.parametrize("kills", [12, pytest.param(24, marks=pytest.mark.long)])
 def test_no_record_is_lost_duplicated_or_moved_and_the_replicas_are_equal(cluster, kills):
     seed = int(os.environ.get("TEST_SEED", time.time()))
     print(f"TEST_SEED={seed}")

@@ -24,6 +24,8 @@ PRODUCER_CONFIG = {
     "max.request.size": 400,
 }
 PAUSE_SECONDS, MIN_PAUSES, MAX_PAUSE_INTERVAL_SECONDS = 1, 3, 10
+# Each broker is paused three times, and a deadlock shows after the producers' request timeout of 30 s.
+LONG_SECONDS = 90
 
 
 def load_command(cluster, seconds):
@@ -91,7 +93,10 @@ def digest(replica):
     ("shards", "mailbox_messages", "seconds"),
     [
         pytest.param(4, 16, 6, id="small-mailbox"),
-        *(pytest.param(shards, None, 300, id=f"{shards}-shards", marks=pytest.mark.long) for shards in (2, 4, 16)),
+        *(
+            pytest.param(count, None, LONG_SECONDS, id=f"{count}-shards", marks=pytest.mark.long)
+            for count in (2, 4, 16)
+        ),
     ],
 )
 def test_no_request_times_out_and_no_record_is_lost_or_duplicated(cluster, shards, mailbox_messages, seconds):

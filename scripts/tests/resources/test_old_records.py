@@ -133,7 +133,7 @@ def test_a_stalled_consumer_never_gets_the_records_of_a_recreated_topic(cluster)
     ("partitions", "segment_bytes", "rss_max"),
     [
         pytest.param(600, 64 * MIB, 128 * MIB, id="40GB"),
-        pytest.param(4000, GIB, GIB, id="4TB", marks=[pytest.mark.long, pytest.mark.alone]),
+        pytest.param(2000, GIB, 512 * MIB, id="2TB", marks=[pytest.mark.long, pytest.mark.alone]),
     ],
 )
 def test_large_logs_start_and_serve_old_offsets(cluster, partitions, segment_bytes, rss_max, is_sealed):

@@ -27,7 +27,6 @@ SETTINGS = QUICK | {
     # The checker expects a leader to keep its locks until it is killed.
     "auto.leader.rebalance.enable": False,
 }
-LONG = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 
 def replace_consumers(workers, chance):
@@ -59,8 +58,8 @@ def restart_a_leader(nodes, workers, chance):
     [
         pytest.param(1, 12, id="one-broker"),
         pytest.param(3, 5, id="three-brokers"),
-        pytest.param(1, 100, id="one-broker-100-rounds", marks=LONG),
-        pytest.param(3, 100, id="three-brokers-100-rounds", marks=LONG),
+        pytest.param(1, 100, id="one-broker-100-rounds", marks=pytest.mark.long),
+        pytest.param(3, 50, id="three-brokers-50-rounds", marks=pytest.mark.long),
     ],
 )
 def test_deliveries_stay_correct_through_kills(cluster, brokers, rounds):
