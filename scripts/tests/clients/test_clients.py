@@ -2,9 +2,32 @@
 
 import pytest
 
+import paths
+from harness import run
 
-def test_every_client_works(script):
-    script("test-clients")
+LIBRARIES = ("confluent-kafka", "kafka-python", "aiokafka", "franz-go", "sarama", "kafkajs", "platformatic")
+# The names that scripts/test-clients has for the checks of each client.
+CHECKS = {
+    "java": ["java", "java-groups", "java-transactions"],
+    "kafkas-tools": ["java-tools", "group-tools"],
+    "own-tools": ["own-java-tools", "own-group-tools"],
+    "kcat": ["kcat"],
+    **{name: [name, f"{name}-groups", f"{name}-transactions", f"{name}-admin"] for name in LIBRARIES},
+}
+QUICK_CLIENTS = {"kcat"}
+
+
+@pytest.mark.parametrize(
+    "client", [pytest.param(name, marks=() if name in QUICK_CLIENTS else pytest.mark.long) for name in CHECKS]
+)
+def test_every_client_works(script, client):
+    script("test-clients", "millrace", *CHECKS[client])
+
+
+def test_every_check_of_the_script_belongs_to_a_client():
+    error = run(paths.SCRIPTS / "test-clients", "millrace", "unknown", status=2).stderr
+    _, known = error.strip().split("; there are ")
+    assert sorted(known.split(", ")) == sorted(name for names in CHECKS.values() for name in names)
 
 
 def test_clients_work_on_epoll(script):
