@@ -11,7 +11,7 @@ import pytest
 
 import paths
 from harness import KIB, MIB, TIMEOUT, Background, Limits, VerifiedLoad, error_codes, wait_until
-from harness.soak.samples import DESCRIPTORS, DISK, MEMORY, QUARTERS, TOTAL, Samples
+from harness.soak.samples import DESCRIPTORS, DISK, MEMORY, QUARTERS, TOTAL, Comparison, Samples, Series
 from harness.soak.workload import (
     BURST_BATCH_BYTES,
     BURST_BATCHES,
@@ -51,6 +51,7 @@ class Profile:
 
 
 MINUTES = Profile(160, 30, 0.25, {MEMORY: 48 * MIB, DESCRIPTORS: 40, DISK: 7 * MIB, TOTAL: 64 * MIB})
+QUARTER_HOUR = Profile(900, 60, 0.9, {MEMORY: 16 * MIB, DESCRIPTORS: 20, DISK: 3 * MIB, TOTAL: 24 * MIB})
 HOUR = Profile(3600, 180, 0.9)
 
 
@@ -144,10 +145,50 @@ def leftovers(node, workload):
 
 
 @pytest.mark.parametrize(
+    ("profile", "series", "last_mib", "is_allowed"),
+    [
+        pytest.param(HOUR, Series(MEMORY, "node"), 109, True, id="within-the-tolerance"),
+        pytest.param(HOUR, Series(MEMORY, "node"), 111, False, id="growth"),
+        pytest.param(HOUR, Series(MEMORY, "node"), 89, False, id="decline"),
+        pytest.param(MINUTES, Series(MEMORY, "node"), 157, True, id="within-the-noise"),
+        pytest.param(MINUTES, Series(MEMORY, "node"), 159, False, id="beyond-the-noise"),
+        pytest.param(MINUTES, Series(DISK, "node", TOTAL), 120, True, id="noise-of-a-directory"),
+        pytest.param(MINUTES, Series(DISK, "node", "events-0"), 120, False, id="noise-of-a-replica"),
+    ],
+)
+def test_a_change_from_100_mib_counts_as_level_only_within_the_profile(profile, series, last_mib, is_allowed):
+    assert profile.allows(Comparison(series, 100 * MIB, last_mib * MIB)) == is_allowed
+
+
+def test_the_workload_keeps_its_accounts_and_leaves_all_that_must_expire(cluster):
+    """Nothing expires in so short a run, so `leftovers` must find every kind."""
+    nodes = cluster.start(3, settings=aging_settings(HOUR.expiry_seconds))
+    workload = Workload(cluster)
+    workload.create_topics()
+    workload.burst(0)
+    workload.short_lived_topic(0)
+    for number in range(QUARTERS):
+        workload.short_lived_producers(number)
+        workload.transaction(number)
+        workload.consumer_group(number)
+        workload.lagging_consumer(number)
+    workload.verify_accounts()
+
+    def finds_every_kind():
+        found = "\n".join(leftover for node in nodes for leftover in leftovers(node, workload))
+        return all(kind in found for kind in ("producers", "transactional ids", "groups", "topics", "bursts"))
+
+    wait_until(finds_every_kind, "every kind of leftover is found")
+
+
+@pytest.mark.parametrize(
     "profile",
     [
-        pytest.param(MINUTES, id="minutes", marks=pytest.mark.early),
-        pytest.param(HOUR, id="hour", marks=[pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(4800)]),
+        pytest.param(MINUTES, id="minutes", marks=[pytest.mark.long, pytest.mark.early]),
+        pytest.param(
+            QUARTER_HOUR, id="quarter-hour", marks=[pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1800)]
+        ),
+        pytest.param(HOUR, id="hour", marks=[pytest.mark.on_demand, pytest.mark.alone, pytest.mark.timeout(4800)]),
     ],
 )
 def test_resources_level_off(cluster, pytestconfig, profile):
