@@ -52,30 +52,6 @@ impl From<Table> for Value {
     }
 }
 
-pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
-    let topics = cluster.all_topics()?;
-    let partitions = || topics.values().flat_map(|topic| &topic.partitions);
-    let rows = cluster.brokers()?.into_iter().map(|(id, broker)| {
-        let leaders = partitions()
-            .filter(|partition| partition.leader_id == id)
-            .count();
-        let replicas = partitions()
-            .filter(|partition| partition.replica_nodes.contains(&id))
-            .count();
-        json!([
-            id,
-            format!("{}:{}", broker.host, broker.port),
-            broker.rack,
-            leaders,
-            replicas
-        ])
-    });
-    Ok(Table::new(
-        &["broker", "address", "rack", "leaders", "replicas"],
-        rows,
-    ))
-}
-
 pub(crate) struct PartitionCounts {
     /// Of the first partition.
     pub(crate) replicas: Option<usize>,

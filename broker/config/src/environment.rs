@@ -33,7 +33,6 @@ enum Precedence {
     KafkaCfg,
     Kafka,
     Millrace,
-    MillraceLog,
 }
 
 /// Returns the settings in the environment, lowest precedence first: `KAFKA_CFG_`, `KAFKA_`,
@@ -64,13 +63,6 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
             add(
                 Precedence::ClusterId,
                 "cluster.id".to_owned(),
-                value,
-                variable,
-            );
-        } else if variable == "MILLRACE_LOG" {
-            add(
-                Precedence::MillraceLog,
-                "millrace.log.level".to_owned(),
                 value,
                 variable,
             );
@@ -393,7 +385,7 @@ mod tests {
     #[test]
     fn log4j_levels_become_a_filter_and_our_own_variable_beats_it() {
         let found = map(&[
-            ("MILLRACE_LOG", "trace"),
+            ("MILLRACE_LOG_LEVEL", "trace"),
             ("KAFKA_LOG4J_ROOT_LOGLEVEL", "WARN"),
             (
                 "KAFKA_LOG4J_LOGGERS",

@@ -81,7 +81,6 @@ enum Call {
     /// Only checks the credentials.
     Login,
     History,
-    Brokers,
     Topics,
     Groups,
     Acls,
@@ -267,7 +266,6 @@ fn execute(
             from_reachable_brokers(cluster, |cluster| search.run(cluster, decoder))?
         }
         Call::Change(change) => change.apply(cluster).map(|()| Value::Null)?,
-        Call::Brokers => views::brokers(cluster)?.into(),
         Call::Topics => views::topics(cluster)?.into(),
         Call::Groups => from_reachable_brokers(cluster, |cluster| {
             group_views::list(cluster, |_| true, group_views::LAGS_TIME_BRIEF)

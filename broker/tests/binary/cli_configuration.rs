@@ -192,7 +192,7 @@ fn a_listener_with_tls_needs_a_key() {
 
 #[test]
 fn an_invalid_log_filter_is_rejected() {
-    let output = millrace(&["start"], &[("MILLRACE_LOG", "millrace=loud")]);
+    let output = millrace(&["start"], &[("MILLRACE_LOG_LEVEL", "millrace=loud")]);
     assert_eq!(output.status.code(), Some(2));
     assert!(
         stderr(&output).contains("log filter"),

@@ -35,7 +35,7 @@ fn small_files_are_dumped_as_text_or_json() {
         text.contains("  leaderEpoch epoch: 4 startOffset: 120\n"),
         "{text}"
     );
-    let json = String::from_utf8(log(&["dump", "--json", "--files", path]).stdout).unwrap();
+    let json = String::from_utf8(log(&["dump", "--json", path]).stdout).unwrap();
     let row = r#"{"kind":"leaderEpoch","epoch":4,"startOffset":120}"#;
     assert!(json.contains(row), "{json}");
 }

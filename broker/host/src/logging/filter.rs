@@ -4,18 +4,15 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Loggers that are not named after a module, each with the module that logs its lines. Their names do not depend on
-/// how the source is divided into crates, or date from an earlier release.
-const ALIASES: [(&str, &str); 21] = [
+/// how the source is divided into crates.
+const ALIASES: [(&str, &str); 16] = [
     ("millrace::control", "millrace_quorum"),
     ("millrace::controller", "millrace_quorum::active"),
     ("millrace::group", "millrace_coordinator::group"),
-    ("millrace::host", "millrace_host"),
     ("millrace::limits", "millrace_host::system"),
     ("millrace::logging", "millrace_host::logging"),
     ("millrace::metadata", "millrace_quorum::link"),
     ("millrace::quorum", "millrace_quorum"),
-    ("millrace::quorum::observer", "millrace_quorum::link"),
-    ("millrace::quorum::raft_driver", "millrace_quorum::driver"),
     ("millrace::security", "millrace_security"),
     ("millrace_console", "console"),
     ("millrace_gssapi", "gssapi"),
@@ -25,11 +22,6 @@ const ALIASES: [(&str, &str); 21] = [
     ("millrace_storage", "storage"),
     ("millrace_tier", "tier"),
     ("millrace_tools", "tools"),
-    (
-        "tools::cli::cluster::auto_balance",
-        "operations::auto_balance",
-    ),
-    ("tools::scripts", "tools::kafka_scripts"),
 ];
 
 /// Parses a list of `level` and `target=level`. A target applies to every module and alias that begins with it.
@@ -97,33 +89,10 @@ mod tests {
 
     #[test]
     fn the_later_of_two_aliases_of_a_module_applies() {
-        let filter = super::parse("off,millrace::quorum::observer=off,millrace::metadata=info");
+        let filter = super::parse("off,millrace::quorum=off,millrace::control=info");
         let subscriber = tracing_subscriber::registry().with(filter.unwrap());
         tracing::subscriber::with_default(subscriber, || {
             assert!(enabled!(target: "millrace_quorum::link", Level::INFO));
         });
-    }
-
-    #[test]
-    fn a_former_target_applies_to_the_module_that_has_moved() {
-        for (filter, logs_info) in [
-            ("info", true),
-            ("info,tools=warn", false),
-            ("warn,tools", true),
-            ("warn,tools::cli::cluster=info,tools=off", true),
-            (
-                "warn,tools::cli::cluster::auto_balance::internal_topics=info",
-                true,
-            ),
-            ("warn,tools::scripts=info", false),
-            ("warn,operations::auto_balance=info,tools=off", true),
-        ] {
-            let subscriber = tracing_subscriber::registry().with(super::parse(filter).unwrap());
-            let is_enabled = tracing::subscriber::with_default(
-                subscriber,
-                || enabled!(target: "operations::auto_balance::internal_topics", Level::INFO),
-            );
-            assert_eq!(is_enabled, logs_info, "{filter}");
-        }
     }
 }

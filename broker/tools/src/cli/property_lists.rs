@@ -3,12 +3,7 @@
 
 use std::ffi::OsString;
 
-const OPTIONS: [&str; 4] = [
-    "--command-property",
-    "--producer-property",
-    "--consumer-property",
-    "--producer-props",
-];
+const OPTION: &str = "--command-property";
 
 /// Repeats the option before each further client property that follows its value.
 pub(super) fn expand(line: Vec<OsString>) -> Vec<OsString> {
@@ -18,7 +13,7 @@ pub(super) fn expand(line: Vec<OsString>) -> Vec<OsString> {
         expanded.push(word.clone());
         if word == "--" {
             expanded.extend(words.by_ref());
-        } else if OPTIONS.iter().any(|option| word == *option) {
+        } else if word == OPTION {
             expanded.extend(words.next());
             while let Some(property) = words.next_if(|next| next.to_str().is_some_and(is_property))
             {
@@ -34,7 +29,7 @@ pub(super) fn ambiguity(line: &[OsString]) -> Option<String> {
     let is_config_set = line.windows(2).any(|words| words == ["config", "set"]);
     let list = line
         .windows(3)
-        .find(|words| words[0] == OPTIONS[0] && words[2].to_str().is_some_and(is_property));
+        .find(|words| words[0] == OPTION && words[2].to_str().is_some_and(is_property));
     let (name, _) = list.filter(|_| is_config_set)?[2]
         .to_str()?
         .split_once('=')?;
@@ -93,7 +88,7 @@ mod tests {
         for line in [
             "--command-property a=b User:CN=alice",
             "--command-property a=b producer_byte_rate=1",
-            "--command-property a=b --admin.config=file",
+            "--command-property a=b --command-config=a.file",
             "--command-property=a=b retention.ms=1",
             "-- --command-property a=b c=d",
             "--command-property",

@@ -58,10 +58,10 @@ pub(crate) struct ClientOptions {
     #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
     bootstrap_server: Option<String>,
     /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
-    #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
+    #[arg(long, global = true, value_name = "FILE")]
     command_config: Option<PathBuf>,
     /// A client property; more may follow it, and the option may be repeated
-    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, aliases = ["producer-property", "consumer-property", "producer-props"])]
+    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair)]
     command_property: Vec<(String, String)>,
 }
 

@@ -23,20 +23,16 @@ pub(crate) enum LogCommand {
     Repair(RepairArguments),
 }
 
-/// The option names of `kafka-dump-log` are accepted as aliases.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct DumpArguments {
     /// Segments, indexes, snapshots, journals, or directories of partitions
-    #[arg(value_name = "FILE", required_unless_present = "files")]
+    #[arg(value_name = "FILE", required = true)]
     pub(crate) paths: Vec<PathBuf>,
-    /// The files to dump, separated by commas
-    #[arg(long, value_name = "FILES", value_delimiter = ',', hide = true)]
-    pub(crate) files: Vec<PathBuf>,
     /// Print every record, not only batches
-    #[arg(long, alias = "deep-iteration")]
+    #[arg(long)]
     pub(crate) deep: bool,
     /// Print the keys, values and headers of records
-    #[arg(long, alias = "print-data-log")]
+    #[arg(long)]
     pub(crate) print_data: bool,
     /// First offset to print
     #[arg(long, value_name = "OFFSET", default_value_t = 0)]

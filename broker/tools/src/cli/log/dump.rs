@@ -32,7 +32,7 @@ const SMALL_FILES: [&str; 4] = [
 
 /// Dumps every file that was named.
 pub(super) fn run(arguments: &DumpArguments, output: &mut Output) -> anyhow::Result<()> {
-    for path in arguments.paths.iter().chain(&arguments.files) {
+    for path in &arguments.paths {
         if path.is_dir() {
             for file in files_of(path)? {
                 dump_file(&file, arguments, output)?;
