@@ -5,7 +5,7 @@
 //!
 //! * The next request waits for the previous one for at most `OVERLAP_AFTER`. It then takes another connection.
 //! * The receiver responds to a batch within `BATCH_TIMEOUT`, with `REQUEST_TIMED_OUT` for what is not complete.
-//!   Apache Kafka and version 1.1.0 respond only after their own timeouts.
+//!   Apache Kafka responds only after its own timeouts.
 //! * The sender then sends the parts for such a partition alone, until one of them succeeds.
 
 use std::cell::RefCell;

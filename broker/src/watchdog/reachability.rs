@@ -24,7 +24,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Whether a peer could connect to this broker. The numbers are those of `listener_state` in its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ListenerState {
-    /// The peer was not asked, or is Apache Kafka or an earlier release.
+    /// The peer was not asked, or is Apache Kafka.
     Untested = 0,
     Reachable = 1,
     Unreachable = 2,

@@ -44,14 +44,14 @@ pub const REQUEST: StatusRequest = StatusRequest {
     report: Some(Report::Status),
 };
 
-/// Returns `None` for Apache Kafka, and for a release of Millrace that reports no status.
+/// Returns `None` for Apache Kafka.
 pub fn describe(cluster: &mut Cluster, broker: i32) -> Result<Option<BrokerStatus>> {
     let response = cluster.call_within(broker, &REQUEST, PROBE_TIMEOUT);
     let response = response.transpose();
     parse(response.with_context(|| format!("broker {broker} does not respond"))?)
 }
 
-/// Returns `None` for Apache Kafka, and for a release of Millrace that reports no byte counts.
+/// Returns `None` for Apache Kafka.
 pub fn byte_counts(cluster: &mut Cluster, broker: i32) -> Result<Option<ByteCounts>> {
     let request = StatusRequest {
         report: Some(Report::ByteCounts),

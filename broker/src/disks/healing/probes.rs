@@ -31,7 +31,7 @@ pub(super) struct Answer {
     pub(super) probe: Probe,
     pub(super) at: Duration,
     pub(super) is_corrupt: bool,
-    /// The recent delay of its writes. Apache Kafka and earlier releases report none.
+    /// The recent delay of its writes. Apache Kafka reports none.
     pub(super) delay: Duration,
     pub(super) own_listener: ListenerState,
 }

@@ -25,7 +25,7 @@ use crate::shard::Shard;
 use crate::shard::stalls::{StallDetail, StallKind};
 
 /// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
-/// Apache Kafka or of an earlier release would add it at every fetch.
+/// Apache Kafka would add it at every fetch.
 const DEPARTURES_MAX: u8 = 2;
 /// The records that the followers lack may be those that a hung or corrupt disk cannot return.
 const UNREADABLE_WAIT_MAX: Duration = Duration::from_millis(500);

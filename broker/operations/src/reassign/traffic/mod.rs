@@ -66,7 +66,7 @@ fn read(cluster: &mut Cluster) -> Result<Reading> {
     }
     ensure!(
         without_counts.is_empty(),
-        "broker {} does not report the traffic of its partitions, as Apache Kafka and Millrace up to 1.1.0 do not: upgrade it, or balance without --by-traffic",
+        "broker {} does not report the traffic of its partitions, as Apache Kafka does not: balance without --by-traffic",
         join(without_counts, ", ")
     );
     Ok(Reading { state, counts })

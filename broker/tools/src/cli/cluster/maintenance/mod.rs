@@ -38,8 +38,8 @@ const ELECTIONS_MAX: usize = 1000;
 const NOT_DESCRIBED: &str =
     "cannot describe the cluster, so nothing was changed (see `millrace cluster status`)";
 const UNSUPPORTED: &str = "maintenance cannot work in this cluster: it needs Millrace as the active controller and as \
-    one broker, and Apache Kafka or an earlier release of Millrace has refused it. Nothing was changed. A controlled \
-    shutdown also moves leadership off a broker";
+    one broker, and Apache Kafka has refused it. Nothing was changed. A controlled shutdown also moves \
+    leadership off a broker";
 
 pub(super) fn run(command: &MaintenanceCommand) -> Result<u8> {
     let needed = ["Describe", "DescribeConfigs", "AlterConfigs", "Alter"].map(Access::cluster);
