@@ -320,9 +320,7 @@ spec:
                     host=$(sed -n 's/^--address=\(.*\):9644$/\1/p' /mnt/shared/config/discover-options)
                     [ ! -w /proc/1/fd/2 ] || exec &>/proc/1/fd/2
                     millrace kubernetes pre-stop "${host%%.*}" --service "${host#*.}" --pods "$(</etc/millrace/chart/broker-count)" \
-                        --controllers 3 --wait 300 --quorum-wait 86400 && exit
-                    # An older image lacks that command.
-                    exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /safe-to-stop?wait=300 HTTP/1.0\r\n\r\n' >&3 && cat <&3
+                        --controllers 3 --wait 300 --quorum-wait 86400
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: chart, mountPath: /etc/millrace/chart, readOnly: true}

@@ -1,4 +1,5 @@
-# The values of deploy/kubernetes.yaml. They keep it compatible with the clusters that its earlier versions have created.
+# The values of deploy/kubernetes.yaml, which users also apply to running clusters. The volumes of those have a static quorum,
+# and a controller does not start on one unless its file lists the voters.
 clusterId: bWlsbHJhY2UtZXhhbXBsZQ
 controllers:
   staticQuorum: true

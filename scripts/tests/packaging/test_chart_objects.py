@@ -79,6 +79,8 @@ INVALID = [
     ({"brokers": {"count": 0}}, "/brokers/count"),
     ({"brokers": {"count": 2}}, "less than controllers.count"),
     ({"controllers": {"count": 2}}, "/controllers/count"),
+    ({"upgradeCheck": None}, "upgradeCheck"),
+    ({"drain": {"quorumWaitSeconds": None}}, "quorumWaitSeconds"),
     ({"clusterId": "short"}, "/clusterId"),
     ({"fullnameOverride": "a" * 42}, "at most 41"),
     ({"tls": {"enabled": True}}, "needs tls.secretName"),

@@ -65,7 +65,7 @@ controllers.staticQuorum: {{ quote .Values.controllers.staticQuorum }}
 {{- with .Values.external }}{{ if and .enabled (eq .type "LoadBalancer") (not .host) (not .hosts) }}true{{ end }}{{ end -}}
 {{- end -}}
 
-{{/* Empty if false. `helm upgrade --reuse-values` omits the values that the installed chart lacks, so those have their defaults in the templates too. */}}
+{{/* Empty if false. */}}
 {{- define "millrace.checksUpgrade" -}}
-{{- if and .Release.IsUpgrade (dig "enabled" true (default dict .Values.upgradeCheck)) }}true{{ end -}}
+{{- if and .Release.IsUpgrade .Values.upgradeCheck.enabled }}true{{ end -}}
 {{- end -}}

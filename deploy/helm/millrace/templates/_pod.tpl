@@ -164,7 +164,7 @@ imagePullSecrets:
 {{- end -}}
 
 {{- define "millrace.quorumWaitSeconds" -}}
-{{- eq .name (include "millrace.controllers" .root) | ternary (dig "quorumWaitSeconds" 86400 .root.Values.drain) 0 | int -}}
+{{- eq .name (include "millrace.controllers" .root) | ternary .root.Values.drain.quorumWaitSeconds 0 | int -}}
 {{- end -}}
 
 {{/* The script is in the pod and not in the ConfigMap, which a rollback replaces before the hook runs. */}}
@@ -175,7 +175,5 @@ imagePullSecrets:
 host=$(sed -n 's/^--address=\(.*\):9644$/\1/p' /mnt/shared/config/discover-options)
 [ ! -w /proc/1/fd/2 ] || exec &>/proc/1/fd/2
 millrace kubernetes pre-stop "${host%%.*}" --service "${host#*.}" --pods {{ $pods }} \
-    --controllers {{ eq .name (include "millrace.controllers" .root) | ternary $values.controllers.count 0 | int }} --wait {{ $wait }} --quorum-wait {{ include "millrace.quorumWaitSeconds" . }} && exit
-# An older image lacks that command.
-exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /safe-to-stop?wait={{ $wait }} HTTP/1.0\r\n\r\n' >&3 && cat <&3
+    --controllers {{ eq .name (include "millrace.controllers" .root) | ternary $values.controllers.count 0 | int }} --wait {{ $wait }} --quorum-wait {{ include "millrace.quorumWaitSeconds" . }}
 {{- end -}}

@@ -30,7 +30,7 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
-  activeDeadlineSeconds: {{ dig "timeoutSeconds" 240 (default dict $.Values.upgradeCheck) | int }}
+  activeDeadlineSeconds: {{ int $.Values.upgradeCheck.timeoutSeconds }}
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
