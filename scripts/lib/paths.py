@@ -9,7 +9,8 @@ JARS = f"{CACHE}/jars/*:{CACHE}/java"
 GO_BIN = CACHE / "bin"
 SYSTEMS = CACHE / "systems"
 ROOTFS = CACHE / "rootfs/root"
-OLD_RELEASE = CACHE / "old-release/millrace"
+LAST_RELEASE = "2c7c8174"
+OLD_RELEASE = CACHE / "old-release" / LAST_RELEASE / "millrace"
 VENV_PYTHON = CACHE / "python/bin/python"
 # Data of test brokers; on a real disk, since the broker writes with O_DIRECT.
 SCRATCH = pathlib.Path(os.environ.get("TEST_DIR", CACHE / "data"))

@@ -28,7 +28,6 @@ from tests.packaging.helm_chart import CHART, MANIFEST, SASL, of_kind, parse, re
 
 pytestmark = ON_KUBERNETES
 
-LAST_RELEASE = "45643da8"
 MAINTENANCE_FILE = "/var/lib/kafka/data/maintenance"
 EXTERNAL = {"external": {"enabled": True, "allowUnauthenticated": True}}
 STORE_WITHOUT_SCHEME = {
@@ -37,6 +36,14 @@ STORE_WITHOUT_SCHEME = {
     "rsm.config.storage.s3.bucket.name": "history",
     "rsm.config.storage.s3.endpoint.url": "127.0.0.1:9000",
 }
+
+
+def of_last_release(path, directory):
+    """Extracts the last release's version of a file or folder of the repository."""
+    relative = path.relative_to(paths.ROOT)
+    extract = 'git archive "$0" "$1" | tar -xC "$2"'
+    run("sh", "-c", extract, paths.LAST_RELEASE, relative, directory, directory=paths.ROOT)
+    return directory / relative
 
 
 def check_bad_upgrades_touch_no_pod(release):
@@ -102,13 +109,9 @@ def scale_up_and_down(release):
 @pytest.mark.long
 @pytest.mark.needs("last-release")
 def test_no_record_is_lost_from_the_last_release_to_the_uninstall(cleanup, directory):
-    chart = CHART.relative_to(paths.ROOT)
-    run("sh", "-c", 'git archive "$0" "$1" | tar -xC "$2"', LAST_RELEASE, chart, directory, directory=paths.ROOT)
-    release = Release(
-        cleanup, directory, dns_seconds=30, old_binary=paths.CACHE / f"old-release/{LAST_RELEASE}/millrace"
-    )
+    release = Release(cleanup, directory, dns_seconds=30, old_binary=paths.OLD_RELEASE)
     old_values = {"external": {"enabled": True}, "image": {"tag": "old"}, "rack": {"enabled": True}}
-    release.install(old_values, directory / chart)
+    release.install(old_values, of_last_release(CHART, directory))
     assert sorted(release.wait_for_members(3)) == ["zone-1", "zone-2", "zone-3"]
     release.admin("topic create orders -p 6")
     with release.outside_client(NODE_PORT):
@@ -255,14 +258,14 @@ def test_two_empty_pods_create_no_cluster_beside_an_intact_one(release, is_stati
     assert release.admin("consume orders --until end") == "before\n"
 
 
-def apply_manifest(release, file, replicas=3):
+def apply_manifest(release, file, replicas=3, tag="next"):
     """Makes the changes that the manual asks for, and fits the pods into this machine."""
     objects = parse(file.read_text())
     spec = of_kind(objects, "StatefulSet")["millrace"]["spec"]
     spec["replicas"] = replicas
     pod = spec["template"]["spec"]
-    for container in pod["containers"] + pod.get("initContainers", []):
-        container["image"] = f"{IMAGE}:next"
+    for container in pod["containers"] + pod["initContainers"]:
+        container["image"] = f"{IMAGE}:{tag}"
         container["resources"] |= SMALL_REQUESTS["resources"]
         container["env"].append({"name": "MILLRACE_JOURNAL_BYTES", "value": str(8 * MIB)})
     release.kubectl("apply", "--filename=-", data=yaml.dump_all(objects))
@@ -271,8 +274,10 @@ def apply_manifest(release, file, replicas=3):
 
 
 @pytest.mark.long
-def test_the_manifest_updates_its_earlier_version_scales_and_creates_a_cluster(release):
-    earlier = apply_manifest(release, Path(__file__).with_name("earlier-manifest.yaml"))
+@pytest.mark.needs("last-release")
+def test_the_manifest_updates_its_earlier_version_scales_and_creates_a_cluster(cleanup, directory):
+    release = Release(cleanup, directory, old_binary=paths.OLD_RELEASE)
+    earlier = apply_manifest(release, of_last_release(MANIFEST, directory), tag="old")
     release.execute("millrace-0", "millrace", "topic", "create", "kept")
     release.execute("millrace-0", "millrace", "produce", "kept", data="before\n")
     updated = apply_manifest(release, MANIFEST)

@@ -1,10 +1,6 @@
-"""The Debian package and the tarball in a fresh Debian.
+"""The Debian package and the tarball in a fresh Debian."""
 
-TEST_OLD_BINARY may name the version that writes the data before the upgrade."""
-
-import os
 import re
-import shutil
 import socket
 
 import pytest
@@ -47,8 +43,6 @@ def install_earlier_version(node):
         "dpkg-deb --raw-extract /packages/*.deb /old; sed -i 's/^Version: .*/Version: 0.0.1/' /old/DEBIAN/control"
     )
     node.shell(f"dpkg-deb -Znone --build /old /old.deb; {INSTALL} /old.deb")
-    if old := os.environ.get("TEST_OLD_BINARY"):
-        shutil.copy(old, node.root / "usr/bin/millrace")
 
 
 def start_and_wait_for_notification(node, monkeypatch):

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
+import paths
 from harness import BROKER, TIMEOUT, KafkaNode, Limits, SlowVolume, wait_until
-from harness.earlier_releases import binary_of
 from tests.replication.three_replicas import BROKER_IDS, ROTATIONS, SETTINGS, stop_and_compare
 
 TOPIC = "t"
@@ -103,9 +103,9 @@ def test_no_record_is_lost_in_elections_beside_apache_kafka(cluster):
 
 
 @pytest.mark.long
-@pytest.mark.needs("release-1.1")
-def test_no_record_is_lost_in_elections_beside_version_1_1(cluster):
+@pytest.mark.needs("last-release")
+def test_no_record_is_lost_in_elections_beside_the_last_release(cluster):
     cluster.add()
     _, old, _ = [add_broker(cluster) for _ in BROKER_IDS]
-    old.binary = binary_of("0330e88f")
+    old.binary = paths.OLD_RELEASE
     check_elections(cluster, BROKER_IDS)

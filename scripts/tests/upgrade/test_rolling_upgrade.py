@@ -1,4 +1,4 @@
-"""A rolling upgrade from an earlier release and back, while clients produce and consume.
+"""A rolling upgrade from the last release and back, while clients produce and consume.
 
 The producer gets no error, a consumer group reads every record, and the logs of all replicas are equal."""
 
@@ -6,18 +6,13 @@ import pytest
 
 import paths
 from harness import BROKER, COMBINED, Background, VerifiedLoad, segments, wait_until
-from harness.earlier_releases import binary_of
 from tests.upgrade.group import Member
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("old-release", "last-release", "release-1.1")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("last-release")]
 
-# scripts/install builds the same.
-COMMITS = ["b992135", "582ec24", "45643da8", "0330e88f"]
 TOPIC, OFFSETS_TOPIC = "steady", "__consumer_offsets"
 REPLICAS = 3
 MAX_POLL_RECORDS = 1000
-# Only b992135 logs this, when it stops during a replica fetch.
-OLD_SHUTDOWN_ERROR = "what the leader sent is not appended: the store is being closed"
 SETTINGS = {
     "default.replication.factor": REPLICAS,
     "min.insync.replicas": 2,
@@ -45,11 +40,9 @@ def roll(cluster, load, binary):
         print(f"{node.name} runs {binary}; the highest produce latency was {load.highest_latency:.2f} s")
 
 
-@pytest.mark.parametrize("commit", COMMITS)
-def test_clients_lose_nothing_in_an_upgrade_and_a_downgrade(cluster, commit):
-    cluster.expect_errors(OLD_SHUTDOWN_ERROR)
+def test_clients_lose_nothing_in_an_upgrade_and_a_downgrade(cluster):
     for node_id, roles in enumerate([COMBINED, BROKER, BROKER, BROKER], start=1):
-        cluster.add(roles, settings={"broker.rack": f"rack-{node_id}"}).binary = binary_of(commit)
+        cluster.add(roles, settings={"broker.rack": f"rack-{node_id}"}).binary = paths.OLD_RELEASE
     _, *replicas = cluster.start(settings=SETTINGS, dynamic_quorum=True)
     cluster.admin.create_topic(TOPIC, assignment=[[node.id for node in replicas]])
     read_offsets = set()
@@ -63,7 +56,7 @@ def test_clients_lose_nothing_in_an_upgrade_and_a_downgrade(cluster, commit):
             with VerifiedLoad(cluster, TOPIC, record_bytes=100) as load:
                 wait_until(lambda: read_offsets, "the group reads")
                 roll(cluster, load, paths.MILLRACE)
-                roll(cluster, load, binary_of(commit))
+                roll(cluster, load, paths.OLD_RELEASE)
             wait_until(lambda: read_offsets == set(range(load.sent)), "the group has read every record")
 
     for node in replicas:

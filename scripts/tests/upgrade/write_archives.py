@@ -29,6 +29,8 @@ EAGER_TIERING = {
     "log.retention.check.interval.ms": 100,
     "remote.log.manager.task.interval.ms": 100,
 }
+# The builds that have written the archives up to this format also format their directories.
+LAST_SELF_FORMATTING = 4
 TIERED_CONFIGS = {"remote.storage.enable": True, "local.retention.ms": 1}
 WITHOUT_CONTROLLER_LISTENER = dict.fromkeys(["process.roles", "controller.listener.names", "controller.quorum.voters"])
 
@@ -53,6 +55,7 @@ def test_write(cluster, archive):
     (files / "bucket" if archive.is_tiered else files).mkdir(parents=True)
     node = cluster.add(settings=archive.settings(files) | EAGER_TIERING | {"cluster.id": None})
     node.binary = binary_of(archive.commit)
+    node.is_formatted_at_start = archive.format > LAST_SELF_FORMATTING
     if not archive.has_controller_listener:
         node.settings |= WITHOUT_CONTROLLER_LISTENER | {"listeners": f"PLAINTEXT://{node.address}"}
     cluster.start(shards=1, dynamic_quorum=archive.has_controller_listener)
