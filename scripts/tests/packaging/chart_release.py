@@ -5,6 +5,7 @@ import json
 import select
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -84,6 +85,11 @@ class Release(Kubernetes):
 
     def address(self, pod):
         return self.pods()[pod]["status"]["podIP"]
+
+    def update_secret(self, name, files):
+        """A kubelet updates the volumes of a pod about once a minute, and whenever the pod changes."""
+        self.set_secret(name, files)
+        self.kubectl("annotate", "pods", "--selector=app", "--overwrite", f"secret-updated={time.time_ns()}")
 
     def wait_until_ready(self):
         for name, service in self.get("services").items():

@@ -34,7 +34,7 @@ def node_certificate(authority, name):
 
 def renew_certificate(release, authority):
     renewed = node_certificate(authority, "renewed")
-    release.set_secret("certificate", renewed)
+    release.update_secret("certificate", renewed)
     addresses = [(release.address(pod), 9093 if "controller" in pod else 9092) for pod in release.pods()]
 
     def all_have_it():
@@ -143,7 +143,7 @@ def test_nodes_change_their_user_under_load_and_replace_a_volume_without_the_fir
     release.wait_for_members(3)
     release.admin("topic create orders -p 6")
     with release.outside_client(client):
-        release.set_secret("users", {"admin": password, "next": PASSWORDS["admin"]})
+        release.update_secret("users", {"admin": password, "next": PASSWORDS["admin"]})
         wait_until(lambda: "next" in release.execute(FIRST, "ls", "/etc/millrace/users"), "the pod has it", backoff=2)
         release.admin("user set next -m SCRAM-SHA-256 --password-file /etc/millrace/users/next")
         assert len(release.upgrade({"acls": {"superUsers": ["User:admin", "User:next"]}})) == 3
