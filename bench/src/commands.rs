@@ -28,7 +28,7 @@ use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::{self, SearchPlan};
 use crate::run::search_rule;
 use crate::run::{INTERRUPTED, run_once, verify};
-use crate::self_test::{self, floor};
+use crate::self_test;
 use crate::workload::{Settings, Workload, client_config, payloads, presets};
 
 /// The default workload of `verify`.
@@ -77,10 +77,6 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
             Ok(ExitCode::SUCCESS)
         }
         Command::SelfTest(arguments) => self_test(&arguments),
-        Command::Floor(arguments) => {
-            floor::serve(arguments.listen, &arguments.data, arguments.logs.as_deref())?;
-            Ok(ExitCode::SUCCESS)
-        }
         Command::Compare(arguments) => compare(&arguments),
     }
 }

@@ -1,4 +1,4 @@
-"""Starts, measures and stops one broker: Millrace, the Apache Kafka that it is compared with, or the floor of `millrace-bench floor`.
+"""Starts, measures and stops one broker: Millrace, or the Apache Kafka that it is compared with.
 
 Also a command: `broker.py kafka|millrace --port P [--dir D] [--shards N]` runs one in the foreground until a signal."""
 import argparse
@@ -30,7 +30,6 @@ class Broker(CheckedProcess):
         self.directory = pathlib.Path(directory)
         self.shards = shards
         self.settings = dict(settings or {})
-        self.has_files = False  # the floor: one for each partition
         super().__init__(kind, self.directory.parent / f"{self.directory.name}.log", is_millrace=kind == "millrace")
 
     @property
@@ -48,15 +47,7 @@ class Broker(CheckedProcess):
         return self
 
     def command(self):
-        return {"kafka": self._kafka_command, "millrace": self._millrace_command, "floor": self._floor_command}[self.kind]()
-
-    def wait_until_removed(self, seconds=300):
-        """Returns when the files of deleted topics are gone."""
-        deadline = time.monotonic() + seconds
-        while any(self.directory.glob("*-delete")):
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"{self.kind}: files of deleted topics are there after {seconds} s")
-            time.sleep(0.1)
+        return {"kafka": self._kafka_command, "millrace": self._millrace_command}[self.kind]()
 
     def _wait_for_listeners(self, seconds: float = 60) -> None:
         deadline = time.monotonic() + seconds
@@ -75,11 +66,6 @@ class Broker(CheckedProcess):
         for name, value in settings.items():
             command += ["--override", f"{name}={value}"]
         return command + (["--shards", str(self.shards)] if self.shards else [])
-
-    def _floor_command(self):
-        self.directory.mkdir(parents=True, exist_ok=True)
-        command = [str(paths.BENCH), "floor", "--listen", self.bootstrap, "--data", str(self.directory / "floor")]
-        return command + (["--logs", str(self.directory / "logs")] if self.has_files else [])
 
     def _kafka_command(self):
         self.directory.mkdir(parents=True, exist_ok=True)

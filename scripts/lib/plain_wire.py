@@ -133,19 +133,6 @@ class PlainWire(Wire):
         error, _, offset = answer.take("hqq")
         return error, offset
 
-    def offsets(self, topic, partitions, timestamp):
-        """{partition: error and offset}, asked at once."""
-        body = struct.pack(">ii", -1, 1) + text(topic) + struct.pack(">i", len(partitions))
-        body += b"".join(struct.pack(">iq", partition, timestamp) for partition in partitions)
-        answer = self._ask(2, 1, body)
-        answer.take("i")
-        self._text(answer)
-        found = {}
-        for _ in range(answer.take("i")):
-            partition, error, _, offset = answer.take("ihqq")
-            found[partition] = error, offset
-        return found
-
     def delete_records(self, topic, partition, before):
         body = struct.pack(">i", 1) + text(topic) + struct.pack(">iiqi", 1, partition, before, 30_000)
         answer = self._ask(21, 0, body)

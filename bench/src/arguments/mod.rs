@@ -5,7 +5,6 @@ mod local;
 mod target;
 
 use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -79,8 +78,6 @@ pub(crate) enum Command {
     Payloads(Box<PayloadsArguments>),
     /// Measure the generator's own limits, and check that a stall shows in its latencies
     SelfTest(SelfTestArguments),
-    /// Run a minimal baseline broker that only receives, validates, writes durably and responds
-    Floor(FloorArguments),
     /// Compare report directories
     Compare(CompareArguments),
 }
@@ -148,19 +145,6 @@ pub(crate) struct SelfTestArguments {
     /// Print one JSON object instead of text
     #[arg(long)]
     pub(crate) json: bool,
-}
-
-#[derive(Args, Clone, Debug)]
-pub(crate) struct FloorArguments {
-    /// The address to listen on
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9092")]
-    pub(crate) listen: SocketAddr,
-    /// A 256 MiB file to create and overwrite cyclically; it does not outlive the process
-    #[arg(long, value_name = "FILE")]
-    pub(crate) data: PathBuf,
-    /// Write one file per partition in this directory instead, as a real log must
-    #[arg(long, value_name = "DIR")]
-    pub(crate) logs: Option<PathBuf>,
 }
 
 #[derive(Args, Clone, Debug)]

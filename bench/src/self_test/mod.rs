@@ -1,10 +1,7 @@
 //! The generator measured by itself: how much it can do against a sink that only counts, and that
 //! a stall of the sink shows in the response times of a fixed rate. Shell.
 
-pub(crate) mod floor;
-mod partition_files;
 mod sink;
-mod tail;
 
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! A broker that stores nothing: it checks and acknowledges what it gets, at offsets that rise, and
-//! can stall once. Shell: one thread a connection, so that it costs what a bare receiver costs. The
-//! floor also uses it to handle requests.
+//! can stall once. Shell: one thread a connection, so that it costs what a bare receiver costs.
 
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -27,9 +26,8 @@ use protocol::records::{BatchHeader, check_crc};
 use runtime::clock;
 
 /// Everything that the generator needs of a broker.
-const SERVED: [(ApiKey, i16, i16); 7] = [
+const SERVED: [(ApiKey, i16, i16); 6] = [
     (ApiKey::Produce, 3, 12),
-    (ApiKey::Fetch, 4, 12), // by the floor alone
     (ApiKey::ListOffsets, 1, 9),
     (ApiKey::Metadata, 0, 12),
     (ApiKey::ApiVersions, 0, 4),
@@ -57,21 +55,16 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    /// A request handler for a server on this port.
-    pub(crate) fn new(port: u16, stall: Option<Stall>) -> Self {
-        Self {
-            port,
+    /// Serves until the process ends.
+    pub(crate) fn start(stall: Option<Stall>) -> io::Result<Arc<Self>> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let sink = Arc::new(Self {
+            port: listener.local_addr()?.port(),
             partitions: AtomicI32::new(1),
             stall,
             first: AtomicI64::new(0),
             next_offset: AtomicI64::new(0),
-        }
-    }
-
-    /// Serves until the process ends.
-    pub(crate) fn start(stall: Option<Stall>) -> io::Result<Arc<Self>> {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
-        let sink = Arc::new(Self::new(listener.local_addr()?.port(), stall));
+        });
         let accepting = Arc::clone(&sink);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -93,11 +86,7 @@ impl Sink {
             frame.resize(length, 0);
             stream.read_exact(&mut frame)?;
             let request = frame.freeze();
-            let count = |_: &TopicRef, _: i32, header: &BatchHeader, _: &[u8]| {
-                let count = i64::from(header.records_count);
-                self.next_offset.fetch_add(count, Ordering::Relaxed)
-            };
-            let Some(response) = self.handle(request.clone(), count) else {
+            let Some(response) = self.handle(request.clone()) else {
                 return Ok(());
             };
             stream.write_all(&response)?;
@@ -106,13 +95,8 @@ impl Sink {
     }
 
     /// Handles a request frame without its length prefix. Returns the response, or `None` to close
-    /// the connection. `append` receives each batch with its topic and partition, and returns its
-    /// base offset.
-    pub(crate) fn handle(
-        &self,
-        frame: Bytes,
-        append: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
-    ) -> Option<Vec<u8>> {
+    /// the connection.
+    fn handle(&self, frame: Bytes) -> Option<Vec<u8>> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).ok()?;
         let version = header.api_version;
@@ -149,7 +133,7 @@ impl Sink {
             ApiKey::Produce => {
                 let request = ProduceRequest::parse(body, version).ok()?;
                 self.stall_once();
-                encode::<ProduceApi>(&header, &produce(&request, append))
+                encode::<ProduceApi>(&header, &produce(&request, &self.next_offset))
             }
             _ => None,
         }
@@ -207,10 +191,7 @@ impl Sink {
     }
 }
 
-fn produce(
-    request: &ProduceRequest,
-    mut append: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
-) -> ProduceResponse {
+fn produce(request: &ProduceRequest, next_offset: &AtomicI64) -> ProduceResponse {
     let mut responses: Vec<TopicProduceResponse> = Vec::new();
     for topic in &request.topics {
         let name = match &topic.topic {
@@ -226,9 +207,9 @@ fn produce(
         let records = request.records_slice(partition).unwrap_or_default();
         let header = BatchHeader::parse(records).ok();
         let header = header.filter(|header| check_crc(records, header).is_ok());
-        let topic = request.topic_of(partition);
-        let append_batch = |header: &BatchHeader| append(topic, partition.index, header, records);
-        let base_offset = header.as_ref().map_or(-1, append_batch);
+        let base_offset = header.as_ref().map_or(-1, |header| {
+            next_offset.fetch_add(i64::from(header.records_count), Ordering::Relaxed)
+        });
         let stored = PartitionProduceResponse {
             index: partition.index,
             error_code: if header.is_some() {

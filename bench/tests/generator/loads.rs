@@ -1,7 +1,6 @@
 //! The built generator against a correct broker and against faulty ones.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
@@ -16,10 +15,6 @@ const PLAIN: &str = "-P enable.idempotence=false";
 fn bench(broker: &Arc<FakeBroker>, line: &str) -> (Option<i32>, String) {
     let bootstrap = format!("127.0.0.1:{}", broker.port);
     let line = format!("run {line} {PLAIN} --bootstrap {bootstrap} --topic {TOPIC}");
-    run(&line)
-}
-
-fn run(line: &str) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
     let done = command.args(line.split_whitespace()).output().unwrap();
     let printed = [done.stdout, done.stderr].concat();
@@ -36,55 +31,6 @@ fn every_record_is_acknowledged_and_reported() {
     for part in [r#""records": 1003"#, r#""bytes": 70210"#, r#""errors": 0"#] {
         assert!(output.contains(part), "{part}: {output}");
     }
-}
-
-/// The baseline broker accepts the same loads as a real one.
-#[test]
-fn the_floor_acknowledges_every_record_and_serves_it_to_consumers() {
-    let directory = tempfile::tempdir().unwrap();
-    on_floor(&directory, "");
-}
-
-#[test]
-fn a_floor_with_a_file_for_each_partition_has_every_record_there() {
-    let directory = tempfile::tempdir().unwrap();
-    let logs = directory.path().join("logs");
-    on_floor(&directory, &format!("--logs {}", logs.display()));
-    let files = std::fs::read_dir(logs).unwrap();
-    let bytes = files.map(|file| std::fs::read(file.unwrap().path()).unwrap());
-    // the values are longer than everything around them, and what is reserved reads as zeros
-    let written: usize = bytes
-        .map(|bytes| bytes.iter().filter(|byte| **byte != 0).count())
-        .sum();
-    assert!(written > 24_000_000, "{written}");
-}
-
-fn on_floor(directory: &tempfile::TempDir, options: &str) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
-    command
-        .args(["floor", "--listen", "127.0.0.1:0", "--data"])
-        .arg(directory.path().join("floor"))
-        .args(options.split_whitespace());
-    let mut floor = command.stdout(Stdio::piped()).spawn().unwrap();
-    let mut line = String::new();
-    BufReader::new(floor.stdout.as_mut().unwrap())
-        .read_line(&mut line)
-        .unwrap();
-    let address = line.trim().strip_prefix("listens on ").unwrap();
-    let load = "run --closed --producers 4 --records 20000 --record-size 1000 -P batch.size=1048576 -P max.request.size=1100000";
-    let (code, output) = run(&format!("{load} --give-up 20s --bootstrap {address}"));
-    let load = "run --producers 2 --subscriptions 3 --rate 5k --duration 1s";
-    let (read_code, read) = run(&format!("{load} --give-up 20s --bootstrap {address}"));
-    floor.kill().unwrap();
-    floor.wait().unwrap();
-    assert!(
-        code == Some(0) && output.contains("20000 records in"),
-        "{output}"
-    );
-    assert!(
-        read_code == Some(0) && read.contains("0 lost, 0 duplicated, 0 out of order, 0 damaged"),
-        "{read}"
-    );
 }
 
 #[test]

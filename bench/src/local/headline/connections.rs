@@ -1,4 +1,4 @@
-//! Measures the broker's memory per idle connection, as `scripts/idle` does. Shell.
+//! Measures the broker's memory per idle connection. Shell.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The steps of `headline` that are plain loads, with the workloads of `scripts/compare`. Shell.
+//! The steps of `headline` that are plain loads. Shell.
 
 use anyhow::{Result, bail};
 

@@ -1,5 +1,5 @@
 //! Kills a broker under load and measures the time from its restart until a record is written and
-//! read, as `scripts/compare-storage` does. Then checks that no acknowledged record is lost. Shell.
+//! read. Then checks that no acknowledged record is lost. Shell.
 
 use std::time::Duration;
 
