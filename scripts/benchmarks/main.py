@@ -1,10 +1,11 @@
 """Measures the release build, and writes each finished section to bench/RESULTS.md and its figures to README.md.
 
-Without a name it measures the sections that the page lacks for this build, so an interrupted run continues, also on
+Without a name it measures the sections that the page lacks for this version, so an interrupted run continues, also on
 another machine. Together those take up to two hours, and need root, two cores, 50 GB of disk and an idle machine.
-TEST_BINARY and TEST_BENCH name other binaries."""
+TEST_BINARY and TEST_BENCH name other binaries. bench/MEASURING.md has the details."""
 
 import argparse
+import hashlib
 import json
 import os
 import shutil
@@ -35,19 +36,9 @@ ROW_COMMANDS = {"volume-rows": volume_rows, "replication-rows": replication_rows
 REPORTS = paths.CACHE / "benchmarks"
 # These print their figures, and take the options of scripts/tests/run.
 FEATURES = {
-    "background-work": "test_background_latency.py",
-    "failover": "test_failover.py",
     "java-producer": "test_java_producer.py",
-    "long-link": "test_long_link.py",
     "many-ids": "test_many_ids.py",
-    "many-locks": "test_many_locks.py",
-    "many-replicas": "test_many_replicas.py",
-    "monitoring": "test_monitoring_cost.py",
-    "offset-commits": "test_offset_commit_rate.py",
-    "old-records": "test_old_records_cost.py",
-    "share-groups": "test_share_groups.py",
     "stalls": "test_stalls.py",
-    "tiered-storage": "test_tiered_storage_cost.py",
 }
 
 
@@ -58,7 +49,7 @@ def parse_arguments() -> argparse.Namespace:
         epilog="scripts/benchmark counts [LOAD...] counts the instructions of each operation, also on a busy machine. "
         "scripts/benchmark volume-rows ROW... prints single runs of the section volumes, and replication-rows those "
         "of the section replication. "
-        f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
+        f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the figures of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument(
         "sections",
@@ -144,11 +135,10 @@ def main() -> None:
     except ValueError as error:
         sys.exit(f"{page.PAGE}: {error}")
     names = arguments.sections or (missing if is_published else list(page.SECTIONS))
-    print(
-        f"the broker has the checksum {measured.checksum}; sections to measure: {', '.join(names) or 'none'}",
-        flush=True,
-    )
-    reports = REPORTS / f"{measured.checksum}-{arguments.runs}-runs"
+    print(f"commit {measured.commit}; sections to measure: {', '.join(names) or 'none'}", flush=True)
+    # The finished parts of a section are reused only with the same broker.
+    broker_digest = hashlib.sha256(paths.MILLRACE.read_bytes()).hexdigest()[:16]
+    reports = REPORTS / f"{broker_digest}-{arguments.runs}-runs"
     reports.mkdir(parents=True, exist_ok=True)
     long_runs = PUBLISHED_LONG_RUNS if arguments.runs == PUBLISHED_RUNS else arguments.runs
     other_build = arguments.other and arguments.other.resolve()
@@ -171,7 +161,7 @@ def main() -> None:
     if failed:
         sys.exit(f"these sections have failed: {', '.join(failed)}")
     if is_published and (missing := page.missing_sections(measured)):
-        print(f"bench/RESULTS.md lacks these sections for this build: {', '.join(missing)}")
+        print(f"bench/RESULTS.md lacks these sections for version {measured.version}: {', '.join(missing)}")
 
 
 if __name__ == "__main__":

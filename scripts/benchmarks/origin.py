@@ -2,13 +2,11 @@
 
 import os
 import re
-import tempfile
 from pathlib import Path
 
 import paths
 from benchmarks.published import Origin
 from harness import GIB, millrace, run
-from release_check.source import digest
 
 WRITEBACK = ["dirty_background_ratio", "dirty_ratio", "dirty_expire_centisecs"]
 
@@ -20,15 +18,15 @@ def read() -> Origin:
         writeback=", ".join(f"`vm.{name}={Path('/proc/sys/vm', name).read_text().strip()}`" for name in WRITEBACK),
         kafka_version=clients_jar.stem.removeprefix("kafka-clients-"),
         version=millrace("--version").stdout.split()[-1],
-        checksum=checksum(),
+        commit=commit(),
     )
 
 
-def checksum() -> str:
-    """It is the same for a build and for its package, whose broker is stripped."""
-    with tempfile.TemporaryDirectory() as directory:
-        run("strip", "-o", stripped := Path(directory, "millrace"), paths.MILLRACE)
-        return digest(stripped.read_bytes())
+def commit() -> str:
+    """Changed pages do not count as uncommitted changes, because a run writes two of them."""
+    name = run("git", "rev-parse", "--short=8", "HEAD", directory=paths.ROOT).stdout.strip()
+    changes = run("git", "status", "--porcelain", "--", ":!*.md", directory=paths.ROOT).stdout
+    return f"{name}-dirty" if changes else name
 
 
 def machine() -> str:

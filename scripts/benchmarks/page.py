@@ -56,7 +56,7 @@ PAGE, README = paths.ROOT / "bench/RESULTS.md", paths.ROOT / "README.md"
 def introduction() -> str:
     return f"""# Benchmark results
 
-`scripts/benchmark` generates this page, and each section ends with its machine and its build. The script needs a clone
+`scripts/benchmark` generates this page, and each section ends with its machine and its commit. The script needs a clone
 of the repository; [`millrace-bench headline`](README.md#headline-figures) needs only the binaries.
 
 {published.METHOD_HEADING}
@@ -86,9 +86,9 @@ page cache. The section on one broker has this method; the others state their ow
 
 
 def missing_sections(origin: published.Origin) -> list[str]:
-    """Those that have not been measured with this broker."""
+    """Those that have not been measured for this version. A later commit does not outdate a section."""
     sections = published.sections_of(PAGE.read_text())
-    return [name for name in SECTIONS if name not in sections or sections[name].checksum != origin.checksum]
+    return [name for name in SECTIONS if name not in sections or sections[name].version != origin.version]
 
 
 def write(name: str, results: Fields, origin: published.Origin) -> None:

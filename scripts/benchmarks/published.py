@@ -1,11 +1,11 @@
-"""The sections that bench/RESULTS.md has. Each ends with a line that names its machine and its build."""
+"""The sections that bench/RESULTS.md has. Each ends with a line that names its machine and its commit."""
 
 import dataclasses
 import itertools
 import re
 
 METHOD_HEADING = "## Method"
-CLOSING_LINE = re.compile(r"Machine: .*, checksum (?P<checksum>\w+); `scripts/benchmark (?P<name>\S+)`\.")
+CLOSING_LINE = re.compile(r"Machine: .*; Millrace (?P<version>\S+), commit \S+; `scripts/benchmark (?P<name>\S+)`\.")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -15,14 +15,13 @@ class Origin:
     writeback: str
     kafka_version: str
     version: str
-    # The checksum of the stripped broker, as scripts/release prints it.
-    checksum: str
+    commit: str
 
 
 @dataclasses.dataclass(frozen=True)
 class Section:
     text: str
-    checksum: str
+    version: str
 
     def rows(self) -> list[dict[str, str]]:
         """The rows of its table, by the names of the columns. An empty first cell repeats the one above it."""
@@ -35,9 +34,9 @@ class Section:
 
 def section(name: str, body: str, origin: Origin) -> Section:
     """The generator reads the machine of the section `headline`, up to the semicolon."""
-    brokers = f"Apache Kafka {origin.kafka_version}; Millrace {origin.version}, checksum {origin.checksum}"
+    brokers = f"Apache Kafka {origin.kafka_version}; Millrace {origin.version}, commit {origin.commit}"
     closing_line = f"Machine: {origin.machine}; {origin.writeback}; {brokers}; `scripts/benchmark {name}`."
-    return Section(f"{body.rstrip()}\n\n{closing_line}\n", origin.checksum)
+    return Section(f"{body.rstrip()}\n\n{closing_line}\n", origin.version)
 
 
 def sections_of(page: str) -> dict[str, Section]:
@@ -47,7 +46,7 @@ def sections_of(page: str) -> dict[str, Section]:
     for text in map(str.rstrip, texts):
         lines = text.splitlines()
         if closing := CLOSING_LINE.fullmatch(lines[-1]):
-            sections[closing["name"]] = Section(f"{text}\n", closing["checksum"])
+            sections[closing["name"]] = Section(f"{text}\n", closing["version"])
         elif lines[0] != METHOD_HEADING:
-            raise ValueError(f"the section '{lines[0]}' does not end with the line that names its machine and build")
+            raise ValueError(f"the section '{lines[0]}' does not end with the line that names its machine and commit")
     return sections

@@ -98,7 +98,7 @@ def test_the_result_of_a_search_is_the_rate_that_was_confirmed(cluster):
     assert report["seconds"] == pytest.approx(5, abs=0.1)
 
 
-@pytest.mark.long
+@pytest.mark.on_demand
 @pytest.mark.alone
 @pytest.mark.timeout(1800)
 def test_headline_measures_the_capacity_of_both_brokers(cluster):

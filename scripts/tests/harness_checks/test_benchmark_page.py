@@ -10,10 +10,9 @@ from benchmarks.progress import Progress
 from benchmarks.published import Origin, section, sections_of
 from benchmarks.volumes import section as volumes
 from harness import run
-from release_check.source import digest
 
-FIRST = Origin("Xeon, 2 cores, 24 GiB, Linux 6.1, ext4", "`vm.dirty_ratio=20`", "4.4.0", "1.1.0", "0123456789abcdef")
-SECOND = dataclasses.replace(FIRST, checksum="fedcba9876543210")
+FIRST = Origin("Xeon, 2 cores, 24 GiB, Linux 6.1, ext4", "`vm.dirty_ratio=20`", "4.4.0", "1.1.0", "01234567")
+SECOND = dataclasses.replace(FIRST, version="1.2.0", commit="fedcba98")
 
 
 @pytest.fixture
@@ -45,19 +44,30 @@ def test_a_section_replaces_only_itself(results_page):
     assert set(page.missing_sections(SECOND)) == page.SECTIONS.keys() - {"kafka-tools"}
 
 
-def test_a_section_names_this_machine_and_build(results_page):
+def test_a_section_names_this_machine_and_commit(results_page):
     paths.SCRATCH.mkdir(parents=True, exist_ok=True)
     write_events(measured := origin.read())
     assert f"\nMachine: {measured.machine}; `vm.dirty_background_ratio=" in results_page.read_text()
     assert "cores" in measured.machine and ";" not in measured.machine
+    assert f", commit {measured.commit}; " in results_page.read_text()
     assert "events" not in page.missing_sections(measured)
 
 
-def test_the_checksum_is_that_of_the_packaged_broker(directory, monkeypatch):
-    run("install", "-s", paths.MILLRACE, packaged := directory / "millrace")
-    assert origin.checksum() == digest(packaged.read_bytes())
-    monkeypatch.setattr(paths, "MILLRACE", packaged)
-    assert origin.checksum() == digest(packaged.read_bytes())
+def test_a_later_commit_does_not_outdate_a_section(results_page):
+    write_events(FIRST)
+    assert "events" not in page.missing_sections(dataclasses.replace(FIRST, commit=SECOND.commit))
+
+
+def test_a_commit_with_changes_other_than_pages_is_marked(directory, monkeypatch):
+    git = ["git", "-C", directory, "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    run(*git, "init")
+    run(*git, "commit", "--allow-empty", "--message", "Begin")
+    name = run(*git, "rev-parse", "HEAD").stdout[:8]
+    monkeypatch.setattr(paths, "ROOT", directory)
+    (directory / "RESULTS.md").touch()
+    assert origin.commit() == name
+    (directory / "main.rs").touch()
+    assert origin.commit() == f"{name}-dirty"
 
 
 def test_a_page_with_a_wrapped_closing_line_is_left_as_it_is(results_page):

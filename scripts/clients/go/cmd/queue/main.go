@@ -4,7 +4,6 @@
 //	queue feed    produces until its input ends, and prints its history
 //	queue work    consumes carelessly until its input ends, and prints its history
 //	queue check   reads these histories
-//	queue drain   accepts a number of records as fast as it can
 package main
 
 import (
@@ -21,18 +20,15 @@ import (
 var (
 	bootstrap  = flag.String("bootstrap", "", "addresses of brokers, with commas between them")
 	name       = flag.String("name", "", "of the topic and the group")
-	partitions = flag.Int("partitions", 1, "feed, drain: of the topic")
+	partitions = flag.Int("partitions", 1, "feed: of the topic")
 	member     = flag.String("member", "", "work: its id in the group")
 	lock       = flag.Duration("lock", time.Second, "check: how long a lock lasts at least")
-	consumers  = flag.Int("consumers", 1, "drain: of each partition")
-	records    = flag.Int64("records", 0, "drain: of each partition")
-	atOnce     = flag.Int("at-once", 1, "drain: records of one fetch")
 )
 
 func main() {
-	works := map[string]func(){"feed": feed, "work": work, "check": check, "drain": drain}
+	works := map[string]func(){"feed": feed, "work": work, "check": check}
 	if len(os.Args) < 2 || works[os.Args[1]] == nil {
-		log.Fatal("usage: queue feed|work|check|drain [OPTION...]")
+		log.Fatal("usage: queue feed|work|check [OPTION...]")
 	}
 	must(flag.CommandLine.Parse(os.Args[2:]))
 	works[os.Args[1]]()
