@@ -18,7 +18,6 @@ pub(crate) struct Results {
     pub(crate) consumed: Consumed,
     pub(crate) corrupt: u64,
     /// The records of each prepared batch, or 0 without those.
-    #[serde(default)]
     pub(crate) prepared_records: u64,
     pub(crate) consumers_failed: bool,
     /// When the last record was acknowledged or read, in nanoseconds of the monotonic clock.

@@ -26,8 +26,6 @@ pub(super) struct Greeting {
     pub(super) security_protocol: String,
     /// Another coordinator is using the worker.
     pub(super) is_busy: bool,
-    /// 0 from a worker that does not report them.
-    #[serde(default)]
     pub(super) cores: usize,
 }
 
