@@ -305,8 +305,10 @@ impl Accumulator {
         request.batches
     }
 
-    /// What to do with a lane's next batch. The Java client skips a partition that the request
-    /// already has. Without compression the request ends there, as in the published measurements.
+    /// What to do with a lane's next batch. With compression, a partition that the request already
+    /// has is skipped, as in the Java client. Without compression the request ends there. That
+    /// leaves the later open batches to fill: skipping would close them early, and a closed loop
+    /// would send fewer full batches.
     fn admit(&self, lane: usize, size: usize, request: &Request) -> Admission {
         let is_repeated = self.lanes[lane].round == self.round;
         let is_too_large = request.bytes > 0 && request.bytes + size > self.max_request_size;
