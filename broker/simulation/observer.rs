@@ -37,7 +37,7 @@ use super::world::{MachineId, World};
 /// The backoff before a request to the controller is retried.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// How long a request is retried.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 /// Between heartbeats while a broker waits for what they bring about.
 const SHORT_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the response to a change waits for this broker to apply the change.

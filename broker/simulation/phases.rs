@@ -19,9 +19,9 @@ use super::random::Random;
 use super::world::{MachineId, World};
 
 /// How long a cluster may take to recover.
-pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
+pub(crate) const RECOVERY_MAX: Duration = Duration::from_mins(1);
 /// The same under quotas, which limit the last reads of all records to as little as 2 kB/s.
-const THROTTLED_RECOVERY_MAX: Duration = Duration::from_secs(600);
+const THROTTLED_RECOVERY_MAX: Duration = Duration::from_mins(10);
 /// How long the other replicas may take to serve, beyond the timeouts that detect an outage.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
 /// How often a corruption that the cluster cannot tolerate is tried again.

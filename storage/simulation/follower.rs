@@ -31,7 +31,7 @@ pub(crate) use super::world::Stop;
 use super::world::World;
 
 /// How long the tasks of a stopped process may take to end.
-const DRAIN_TIME: Duration = Duration::from_secs(600);
+const DRAIN_TIME: Duration = Duration::from_mins(10);
 const PRODUCERS: u64 = 3;
 /// The offsets that one segment can have.
 const RELATIVE_OFFSETS: u64 = 1 << 31;

@@ -33,7 +33,7 @@ use super::random::Random;
 use super::world::{Stop, World};
 
 /// How long the tasks of a stopped process may take to end.
-const DRAIN_TIME: Duration = Duration::from_secs(600);
+const DRAIN_TIME: Duration = Duration::from_mins(10);
 
 /// The state that is kept from one process to the next.
 pub(crate) struct History {

@@ -23,7 +23,7 @@ use runtime::{clock, tasks};
 use super::connector::{self, Connector, Endpoint, PROTOCOL_HINT};
 
 /// How long to wait for leaders, and the backoff between attempts.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_mins(1);
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 const REQUEST_TIMEOUT_MS: i32 = 30_000;
 /// The topics and partitions per request. Brokers limit how many one request may create.

@@ -27,7 +27,7 @@ use super::coordinator::{Coordinator, CoordinatorError, first_error};
 const SESSION_TIMEOUT_MS: i32 = 45_000;
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 /// How long a member keeps joining a group whose rebalances do not complete.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
+const JOIN_TIMEOUT: Duration = Duration::from_mins(2);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";

@@ -257,6 +257,8 @@ impl Position {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use bytes::Bytes;
     use protocol::messages::AbortedTransaction;
     use protocol::records::{BatchBuilder, BatchOptions};
@@ -448,16 +450,16 @@ mod tests {
             *last ^= 1;
         }
         let error = advance(&mut start(), log).unwrap_err();
-        assert!(matches!(error, ReadError::Corrupt { offset: 10, .. }));
+        assert_matches!(error, ReadError::Corrupt { offset: 10, .. });
         for log in [plain(5, 5), [plain(10, 5), plain(12, 5)].concat()] {
             let error = advance(&mut start(), log).unwrap_err();
-            assert!(matches!(error, ReadError::OutOfOrder { .. }), "{error}");
+            assert_matches!(error, ReadError::OutOfOrder { .. });
         }
         assert_eq!(
             advance(&mut start(), Vec::new()).unwrap(),
             Received::default()
         );
         let error = advance(&mut start(), plain(10, 2)[..65].to_vec()).unwrap_err();
-        assert!(matches!(error, ReadError::NoBatch { offset: 10, .. }));
+        assert_matches!(error, ReadError::NoBatch { offset: 10, .. });
     }
 }

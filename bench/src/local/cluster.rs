@@ -25,7 +25,7 @@ use crate::workload::Settings;
 
 /// The default ports of an installed broker, which may be stopped only for a moment.
 const SERVICE_PORTS: [u16; 3] = [9092, 9093, 9644];
-const START_TIMEOUT: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_mins(2);
 /// Short, because the time until a broker is ready is one of the figures.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(2);
 /// The default of `millrace.journal.bytes`, which each shard allocates at startup.

@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Linux reports free pages to the host every 2 s.
 const WITHOUT_PAUSE: Duration = Duration::from_secs(3);
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The command `wait-for-disk`.
 pub(crate) fn run(directory: &Path, interrupted: &AtomicBool) -> Result<ExitCode> {

@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn a_restart_is_noticed_although_the_counter_has_grown() {
         let scrape = |cpu: u32, uptime: u32| parse(&format!("{CPU} {cpu}\n{UPTIME} {uptime}\n"));
-        let (before, minute) = (scrape(1, 5).unwrap(), Duration::from_secs(60));
+        let (before, minute) = (scrape(1, 5).unwrap(), Duration::from_mins(1));
         assert!(!scrape(50, 65).unwrap().has_restarted_since(&before, minute));
         assert!(scrape(50, 30).unwrap().has_restarted_since(&before, minute));
     }

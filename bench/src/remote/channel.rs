@@ -224,6 +224,7 @@ impl Read for Reader {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::TcpListener;
     use std::thread;
 
@@ -250,8 +251,8 @@ mod tests {
     #[test]
     fn both_sides_reject_another_secret() {
         let (coordinator, worker) = connect_with(b"0123456789abcdeF");
-        assert!(matches!(coordinator, Err(ChannelError::Authentication)));
-        assert!(matches!(worker, Err(ChannelError::Authentication)));
+        assert_matches!(coordinator, Err(ChannelError::Authentication));
+        assert_matches!(worker, Err(ChannelError::Authentication));
     }
 
     #[test]
@@ -260,7 +261,7 @@ mod tests {
             stream.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
             stream
         });
-        assert!(matches!(worker, Err(ChannelError::OtherProtocol)));
+        assert_matches!(worker, Err(ChannelError::OtherProtocol));
     }
 
     #[test]
@@ -269,7 +270,7 @@ mod tests {
             stream.write_all(MAGIC).unwrap();
             stream
         });
-        assert!(matches!(worker, Err(ChannelError::Timeout)));
+        assert_matches!(worker, Err(ChannelError::Timeout));
     }
 
     #[test]
@@ -282,7 +283,7 @@ mod tests {
         assert_eq!(reader.receive::<String>().unwrap(), "start");
         writer.stream.write_all(&record).unwrap();
         let repeated = reader.receive::<String>();
-        assert!(matches!(repeated, Err(ChannelError::Corrupt)));
+        assert_matches!(repeated, Err(ChannelError::Corrupt));
     }
 
     #[test]
@@ -292,7 +293,7 @@ mod tests {
         thread::scope(|scope| {
             for (mut reader, mut writer) in [coordinator.unwrap(), worker.unwrap()] {
                 // A busy machine can take longer than `SILENCE_TIMEOUT` to serialize the message.
-                let timeout = Some(Duration::from_secs(120));
+                let timeout = Some(Duration::from_mins(2));
                 writer.stream.set_read_timeout(timeout).unwrap();
                 writer.stream.set_write_timeout(timeout).unwrap();
                 scope.spawn(move || writer.send(message).unwrap());
@@ -309,7 +310,7 @@ mod tests {
             .map(|mut reader| thread::spawn(move || reader.receive::<String>()));
         writer.close();
         for read in reads {
-            assert!(matches!(read.join().unwrap(), Err(ChannelError::Closed)));
+            assert_matches!(read.join().unwrap(), Err(ChannelError::Closed));
         }
     }
 }

@@ -76,6 +76,8 @@ impl Backlog {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn phase_after(lags: &[f64]) -> Backlog {
@@ -95,10 +97,7 @@ mod tests {
     #[test]
     fn a_backlog_is_built_and_then_is_read_or_grows() {
         assert_eq!(phase_after(&[0.0, 1e6]), Backlog::Building);
-        assert!(matches!(
-            phase_after(&[0.0, 1.1e6, 2e5]),
-            Backlog::Draining { .. }
-        ));
+        assert_matches!(phase_after(&[0.0, 1.1e6, 2e5]), Backlog::Draining { .. });
         assert_eq!(phase_after(&[0.0, 1.1e6, 1e5, 3e6]), Backlog::Drained);
         assert_eq!(phase_after(&[0.0, 1.1e6, 3e6]), Backlog::Growing);
     }

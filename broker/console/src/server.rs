@@ -28,7 +28,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// The timeout for each of the TLS handshake, the request head and the request body.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection serves one request, so this timeout also bounds a slow reader.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(200);

@@ -109,6 +109,8 @@ fn parse_list(text: &str) -> Option<Vec<usize>> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -168,10 +170,7 @@ mod tests {
             let policy = system::memory_policy().ok();
             if inherited.is_some_and(topology::may_replace_policy) {
                 // Before Linux 5.14 the local policy is reported as a preference for no node.
-                assert!(matches!(
-                    policy,
-                    Some(libc::MPOL_LOCAL | libc::MPOL_PREFERRED)
-                ));
+                assert_matches!(policy, Some(libc::MPOL_LOCAL | libc::MPOL_PREFERRED));
             } else {
                 assert_eq!(policy, inherited);
             }

@@ -17,7 +17,7 @@ pub use super::system::{Volume, volume};
 
 /// A killed broker's rings keep the lock until its last in-flight write completes, because a new broker must not
 /// read the journals before that. This timeout allows for a slow disk.
-const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(60);
+const DEAD_HOLDER_WAIT: Duration = Duration::from_mins(1);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(2);
 const LOG_WAIT_AFTER: Duration = Duration::from_secs(1);
 /// The permissions of users other than the owner and the group.
@@ -174,6 +174,7 @@ fn describe(pid: Option<u32>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::process::Command;
 
     use super::*;
@@ -217,6 +218,6 @@ mod tests {
         let file = folder.path().join("file");
         fs::write(&file, "").unwrap();
         let error = DirectoryLock::take(&file.join("below")).unwrap_err();
-        assert!(matches!(error, DirectoryError::Unusable { .. }), "{error}");
+        assert_matches!(error, DirectoryError::Unusable { .. });
     }
 }

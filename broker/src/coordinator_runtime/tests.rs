@@ -1,5 +1,6 @@
 //! Tests a coordinator on its own shard, with a journal that the test can fill.
 
+use std::assert_matches;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -34,7 +35,7 @@ use crate::txn::markers;
 
 /// Longer than any operation here takes unless it is blocked.
 const SHORT_WAIT: Duration = Duration::from_millis(50);
-const LONG_WAIT: Duration = Duration::from_secs(60);
+const LONG_WAIT: Duration = Duration::from_mins(1);
 const COMMIT: Marker = Marker {
     producer_id: 7,
     producer_epoch: 0,
@@ -99,7 +100,7 @@ fn a_read_waits_for_writes_that_wait_for_journal_space() {
             "it read a record that is not in the log"
         );
         drop(full);
-        assert!(matches!(written.await, Ok(InitOutcome::Ready(_))));
+        assert_matches!(written.await, Ok(InitOutcome::Ready(_)));
         assert_eq!(seen.await, Ok(0));
     });
 }

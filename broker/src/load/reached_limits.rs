@@ -13,9 +13,9 @@ use crate::shard::Shard;
 use crate::shard::owners::on_owners;
 
 /// A shard logs each limit at most this often.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// The health check shows a limit for this long, which outlasts the retries of a rejected client.
-const REPORTED_TIME: Duration = Duration::from_secs(300);
+const REPORTED_TIME: Duration = Duration::from_mins(5);
 /// The controller enforces these, and names them in its error messages.
 const TOPIC_LIMITS: [&str; 3] = [
     "millrace.topics.max",

@@ -31,7 +31,7 @@ use crate::shard::Shard;
 /// The keys of all rounds take at most this fraction of the memory limit, so that they alone cause no memory pressure.
 const KEYS_ONE_IN: usize = 4;
 /// A round that lacked space is repeated after this time, even if the free space has not grown.
-const SPACE_RETRY_INTERVAL: Duration = Duration::from_secs(900);
+const SPACE_RETRY_INTERVAL: Duration = Duration::from_mins(15);
 const CANCELLATION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The replicas whose last round has failed, also while it is retried. A replica that is replicated again, or reassigned away and back, counts as a

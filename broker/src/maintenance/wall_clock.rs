@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 /// The wall clock has jumped if it gains more than this on the monotonic clock between two checks.
-const JUMP: Duration = Duration::from_secs(600);
+const JUMP: Duration = Duration::from_mins(10);
 /// How long the clock is not trusted after a jump.
 const DISTRUST: Duration = Duration::from_secs(3_600);
 
@@ -49,12 +49,14 @@ impl WallClock {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
     fn minutes(minutes: u64) -> Duration {
-        Duration::from_secs(60 * minutes)
+        Duration::from_mins(minutes)
     }
 
     #[test]
@@ -90,9 +92,6 @@ mod tests {
     fn times_at_the_edge_do_not_overflow() {
         let mut clock = WallClock::default();
         assert_eq!(clock.check(i64::MIN, Duration::MAX), ClockState::Trusted);
-        assert!(matches!(
-            clock.check(i64::MAX, Duration::MAX),
-            ClockState::Jumped(_)
-        ));
+        assert_matches!(clock.check(i64::MAX, Duration::MAX), ClockState::Jumped(_));
     }
 }

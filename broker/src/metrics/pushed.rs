@@ -17,7 +17,7 @@ use crate::metrics::meters::truncate_name;
 const PUSH_BYTES_MAX: usize = 128 << 10;
 const LABELS_MAX: usize = 8;
 /// Covers two default push intervals.
-const RETENTION: Duration = Duration::from_secs(660);
+const RETENTION: Duration = Duration::from_mins(11);
 const DELTA: i32 = 1;
 
 /// Pushed payloads, each with its client id and client instance id.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const PERIOD_MIN: Duration = Duration::from_secs(5);
-const PERIOD_MAX: Duration = Duration::from_secs(600);
+const PERIOD_MAX: Duration = Duration::from_mins(10);
 /// A period lasts until it has counted this many partitions.
 const COUNT_MIN: u64 = 32;
 /// A connection moves only to a shard with more than this many times the count of its current one.

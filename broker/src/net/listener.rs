@@ -36,9 +36,9 @@ const CRITICAL_PER_ADDRESS_MAX: usize = 32;
 const CRITICAL_HOLD: Duration = Duration::from_secs(1);
 /// Between two connections, while sockets are short of memory. The cgroup is not charged for those in the backlog.
 const CROWDED_PAUSE: Duration = Duration::from_millis(50);
-const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
+const KEEPALIVE_AFTER: Duration = Duration::from_mins(1);
 /// The warning about a persistent accept problem is repeated after this time.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Binds one listener. An empty host, or 0.0.0.0 as in Kafka, binds IPv4 and IPv6 on all interfaces. A host name
 /// gets a socket for each of its addresses that is local (at least one must be), because clients differ in which

@@ -628,7 +628,7 @@ mod tests {
         let mut followers = led_by_1(&[1, 2], 10);
         followers.fetched(2, fetch(0, 10), at(10, 1));
         followers.was_idle(2, 10, Duration::from_secs(100));
-        followers.was_idle(2, 9, Duration::from_secs(120));
+        followers.was_idle(2, 9, Duration::from_mins(2));
         assert!(!followers.maybe_shrink_isr(11, Duration::from_secs(130)));
         assert!(followers.maybe_shrink_isr(11, Duration::from_secs(131)));
     }

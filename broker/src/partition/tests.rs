@@ -1,5 +1,6 @@
 //! Tests a partition on its own shard.
 
+use std::assert_matches;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -97,9 +98,10 @@ fn records_that_expire_during_a_read_are_not_returned_without_their_aborted_tran
             };
 
             let aborted = read.map(|(_, aborted)| aborted.len());
-            assert!(
-                matches!(aborted, Ok(1) | Err(ErrorCode::OffsetOutOfRange)),
-                "{aborted:?} after {polls} polls"
+            assert_matches!(
+                aborted,
+                Ok(1) | Err(ErrorCode::OffsetOutOfRange),
+                "after {polls} polls"
             );
         }
     });

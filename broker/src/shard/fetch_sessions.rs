@@ -18,7 +18,7 @@ use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
 
 /// A session that is unused for this long may be evicted for a new one (Kafka's value).
-const EVICTION_AGE: Duration = Duration::from_secs(120);
+const EVICTION_AGE: Duration = Duration::from_mins(2);
 /// The sessions of followers may take this many times the memory limit, after they have evicted those of consumers.
 const FOLLOWERS_FACTOR: usize = 2;
 /// The sessions of connections may take this fraction of the memory limit in addition. Beyond it, a session lasts for

@@ -13,7 +13,7 @@ use protocol::addressing::TopicRef;
 use protocol::records::BatchHeader;
 
 /// A refusal is kept for one to two periods. The batches that were in flight behind it arrive much sooner.
-const PERIOD: Duration = Duration::from_secs(60);
+const PERIOD: Duration = Duration::from_mins(1);
 /// A period ends early with this many refusals.
 const REFUSALS_MAX: usize = 1 << 14;
 

@@ -38,7 +38,7 @@ const NAME_COPIES: usize = 3;
 const PART_TOPICS_MAX: usize = 100;
 /// A part with several topics stays below this many metadata records, which is half of the controller's limit.
 const PART_RECORDS_MAX: usize = 5_000;
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// A Kafka controller drops a request that it has not begun within this time.
 const CONTROLLER_TIMEOUT_MS: i32 = 60_000;
 

@@ -11,7 +11,7 @@ use runtime::clock;
 /// Longer than a client waits before it retries a fetch.
 const RETRY_MARGIN: Duration = Duration::from_secs(10);
 /// A request to a store that does not respond fails within this time.
-const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(180);
+const ATTEMPT_TIME_MAX: Duration = Duration::from_mins(3);
 /// What follows this in an error response of S3 can repeat the request's credentials.
 const END_OF_MESSAGE: &str = "</Message>";
 

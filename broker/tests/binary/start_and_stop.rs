@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const ARGUMENTS: [&str; 5] = ["start", "--listen", "127.0.0.1:0", "--shards", "1"];
 
 /// A broker whose data is under `folder`, unless the command overrides that.

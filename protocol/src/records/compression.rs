@@ -150,6 +150,8 @@ pub(super) fn invalid(reason: &'static str) -> io::Error {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
     use super::super::decompressor::XERIAL_HEADER;
@@ -248,10 +250,10 @@ mod tests {
         assert!(decompress(Compression::Snappy, &framed, CAP).is_err());
         // a raw block that states 4 GiB in six bytes
         let raw = [0xff, 0xff, 0xff, 0xff, 0x0f, 0x00];
-        assert!(matches!(
+        assert_matches!(
             decompress(Compression::Snappy, &raw, usize::MAX),
             Err(CompressionError::Malformed { .. })
-        ));
+        );
     }
 
     #[test]

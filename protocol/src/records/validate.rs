@@ -266,6 +266,8 @@ fn rewrite_of(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::super::batch::{
         CONTROL_BIT, DELETE_HORIZON_BIT, LOG_APPEND_TIME_BIT, NO_TIMESTAMP, TRANSACTIONAL_BIT, seal,
     };
@@ -398,10 +400,7 @@ mod tests {
         }
         let mut bytes = plain();
         bytes[70] ^= 1;
-        assert!(matches!(
-            rejected(&bytes, &rules()).0,
-            BatchError::WrongCrc { .. }
-        ));
+        assert_matches!(rejected(&bytes, &rules()).0, BatchError::WrongCrc { .. });
         assert_eq!(code(&bytes), ErrorCode::CorruptMessage);
     }
 
@@ -436,10 +435,10 @@ mod tests {
             seal(&mut bytes);
             let (error, code) = rejected(&bytes, &rules());
             assert_eq!(code, ErrorCode::InvalidRecord);
-            assert!(matches!(
+            assert_matches!(
                 error,
                 BatchError::RecordsMissing { .. } | BatchError::RecordsLeftOver { .. }
-            ));
+            );
         }
     }
 

@@ -1,5 +1,7 @@
 //! The conversion of message formats v0 and v1, for producers and for followers.
 
+use std::assert_matches;
+
 use crate::message_encoder::{Entry, framed};
 use protocol::error_code::ErrorCode;
 use protocol::records::{
@@ -120,10 +122,7 @@ fn the_limit_on_records_follows_the_codec_that_was_sent() {
         ..entry(1, 0)
     };
     let decompressed = convert_produced(&wrapper.encode(), &rules, Some(Compression::None), None);
-    assert!(matches!(
-        decompressed,
-        Err(BatchError::RecordTooLarge { .. })
-    ));
+    assert_matches!(decompressed, Err(BatchError::RecordTooLarge { .. }));
     convert_produced(&plain, &rules, Some(Compression::Gzip), None).unwrap();
 }
 

@@ -14,7 +14,7 @@ use crate::replica::Replica;
 use crate::role::progress::Followers;
 
 /// A replica can become a voter only if it has fetched within this time.
-const LAST_FETCH_AGE_MAX: Duration = Duration::from_secs(3600);
+const LAST_FETCH_AGE_MAX: Duration = Duration::from_hours(1);
 
 #[derive(Debug)]
 pub(crate) struct Changes {

@@ -11,7 +11,7 @@ use crate::quorum::{DirectoryId, ReplicaKey, Voter};
 use crate::replica::Replica;
 
 /// A replica that has not fetched for this long is forgotten.
-const REPLICA_EXPIRY: Duration = Duration::from_secs(300);
+const REPLICA_EXPIRY: Duration = Duration::from_mins(5);
 /// The maximum number of tracked replicas. Further observers are served, but not tracked.
 const TRACKED_REPLICAS_MAX: usize = 1_000;
 

@@ -96,6 +96,8 @@ fn format_in(text: &str) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -122,6 +124,6 @@ mod tests {
         check_format(dir.path()).unwrap();
         std::fs::write(dir.path().join(FILE), "garbage").unwrap();
         let corrupt = check_format(dir.path());
-        assert!(matches!(corrupt, Err(FormatMarkError::Corrupt { .. })));
+        assert_matches!(corrupt, Err(FormatMarkError::Corrupt { .. }));
     }
 }

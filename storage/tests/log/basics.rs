@@ -1,5 +1,6 @@
 //! Append, read, roll and reopen, after clean and unclean shutdowns.
 
+use std::assert_matches;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -24,18 +25,16 @@ fn appended_records_are_durable_and_read_from_memory() {
         assert_eq!((second.base_offset, second.last_offset), (10, 10));
         assert_eq!(log.durable().get(), 11);
         let slice = log.read(10, 1 << 20, i64::MAX, true).await.unwrap();
-        assert!(
-            matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_some())
-        );
+        assert_matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_some());
         let bytes = slice
             .to_vec(broker.store.ring(), broker.store.pool())
             .await
             .unwrap();
         assert_eq!(numbers(&bytes), [10]);
-        assert!(matches!(
+        assert_matches!(
             log.read(12, 1, i64::MAX, true).await,
             Err(ReadError::OutOfRange { start: 0, end: 11 })
-        ));
+        );
         assert!(log.read(11, 1, i64::MAX, true).await.unwrap().is_empty());
         assert!(log.read(0, 1, 10, false).await.unwrap().is_empty());
         assert!(log.read(3, 1 << 20, 9, true).await.unwrap().is_empty());
@@ -231,9 +230,7 @@ fn segments_roll_and_are_read_when_sealed() {
     run(dir.path(), setup, async |broker| {
         let log = Log::open(&broker.store, id(0), config).await.unwrap();
         let slice = log.read(40, 64 << 10, i64::MAX, true).await.unwrap();
-        assert!(
-            matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none())
-        );
+        assert_matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none());
         let bytes = read_all(&broker.store, &log, 0, 64 << 10).await;
         assert_eq!(numbers(&bytes), (0..1_000).collect::<Vec<_>>());
     });

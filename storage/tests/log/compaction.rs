@@ -1,6 +1,7 @@
 //! Compaction on real files: the latest record of each key stays at its offset, whatever the
 //! batches look like, wherever a round is interrupted, while readers read.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::path::Path;
@@ -243,7 +244,7 @@ fn offsets_that_are_truncated_after_the_last_swap_do_not_count_as_compacted() {
             let truncated_to = round.end_offset / 2;
             log.truncate(truncated_to).await.unwrap();
             let noted = log.note_cleaned(&round).await;
-            assert!(matches!(noted, Err(CleanError::Superseded)));
+            assert_matches!(noted, Err(CleanError::Superseded));
             assert!(log.compacted_below() <= truncated_to);
         },
     );
@@ -551,7 +552,7 @@ fn before_a_swap(dir: &Path) -> Vec<Record> {
         let job = job.await.unwrap();
         let stop = async |_| Err(CleanError::Superseded);
         let stopped = clean(store.ring(), store.pool(), &job, stop).await;
-        assert!(matches!(stopped, Err(CleanError::Superseded)));
+        assert_matches!(stopped, Err(CleanError::Superseded));
     });
     let offsets = PartitionOffsets {
         tier_start: None,

@@ -1,5 +1,6 @@
 //! The commit by which an idle store confirms its last writes. The clock is simulated.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 
@@ -48,7 +49,7 @@ fn assert_corrupt_segment_is_reported(dir: &Path) {
         let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
         opened.unwrap_err()
     });
-    assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
+    assert_matches!(rejected, OpenError::Corrupt { .. });
 }
 
 /// Writes a record every second, becomes idle for a minute, and crashes.
@@ -73,10 +74,7 @@ fn a_corrupt_last_commit_of_an_idle_store_fails_startup() {
     let (last, _) = commits(&journal(dir.path()))[9];
     corrupt_byte(&journal(dir.path()), last + 300);
     let recovered = recover_only(dir.path());
-    assert!(
-        matches!(recovered, Err(RecoveryError::CorruptJournal { .. })),
-        "{recovered:?}"
-    );
+    assert_matches!(recovered, Err(RecoveryError::CorruptJournal { .. }));
 }
 
 #[test]

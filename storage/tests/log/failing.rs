@@ -6,6 +6,7 @@
     reason = "descriptors are replaced behind the store's back"
 )]
 
+use std::assert_matches;
 use std::fs::{File, OpenOptions};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
@@ -104,7 +105,7 @@ fn a_failed_journal_write_takes_the_whole_shard_offline() {
             store.admit(100).await.unwrap_err();
             let read = first.read(0, 1 << 20, 20, true).await.unwrap();
             assert!(!read.is_empty(), "what was acknowledged can be read");
-            assert!(matches!(store.close().await, Err(StoreError::Failed)));
+            assert_matches!(store.close().await, Err(StoreError::Failed));
         },
     );
     run(

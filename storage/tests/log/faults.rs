@@ -1,6 +1,7 @@
 //! Journals and segments that are corrupted while the store is down. Recovery repairs what a crash
 //! can cause, and rejects anything else.
 
+use std::assert_matches;
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -157,10 +158,7 @@ fn a_corrupt_commit_that_any_later_one_confirms_fails_startup() {
     let offline = JournalFile::read(&journal(dir.path())).unwrap().unwrap();
     assert_eq!((offline.commits.len(), offline.corruption.len()), (9, 1));
     let recovered = recover_only(dir.path());
-    assert!(
-        matches!(recovered, Err(RecoveryError::CorruptJournal { .. })),
-        "{recovered:?}"
-    );
+    assert_matches!(recovered, Err(RecoveryError::CorruptJournal { .. }));
 }
 
 /// A log whose records are in its segment, while only a note in the journal records that they are durable.
@@ -196,7 +194,7 @@ fn records_that_only_a_note_marks_durable_are_not_truncated() {
                 let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
                 opened.unwrap_err()
             });
-            assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
+            assert_matches!(rejected, OpenError::Corrupt { .. });
         }
     }
 }
@@ -246,10 +244,7 @@ fn a_partition_with_corrupt_acknowledged_records_fails_to_open() {
             let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
             opened.map(|_| "opened")
         });
-        assert!(
-            matches!(rejected, Err(OpenError::Corrupt { .. })),
-            "{rejected:?}"
-        );
+        assert_matches!(rejected, Err(OpenError::Corrupt { .. }));
     }
     let length = std::fs::metadata(dir.path().join("topic7-0/00000000000000000000.log"));
     assert!(length.unwrap().len() > 5_000, "nothing was cut");
@@ -278,7 +273,7 @@ fn a_read_reports_a_batch_in_the_last_page_that_extends_past_the_end() {
         let log = Log::open(&broker.store, id(0), config).await.unwrap();
         log.read(0, 1 << 20, log.end_offset(), true).await
     });
-    assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
+    assert_matches!(read, Err(ReadError::Corrupt { .. }));
 }
 
 /// A power failure can undo the removal after the log has passed that offset. An open descriptor

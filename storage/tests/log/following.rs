@@ -1,5 +1,6 @@
 //! A follower's log has the same bytes, producer state and transaction state as its leader's.
 
+use std::assert_matches;
 use std::rc::Rc;
 
 use protocol::records::{BatchIter, BatchOptions};
@@ -102,14 +103,14 @@ fn an_out_of_order_or_corrupt_batch_is_rejected() {
         first[..8].fill(0);
         *first.last_mut().unwrap() ^= 1;
         let rejected = follower.append(Origin::Leader { batch: &first }, 0);
-        assert!(matches!(rejected, Err(AppendError::Corrupt(_))));
+        assert_matches!(rejected, Err(AppendError::Corrupt(_)));
         let short = follower.append(
             Origin::Leader {
                 batch: &first[..70],
             },
             0,
         );
-        assert!(matches!(short, Err(AppendError::Corrupt(_))));
+        assert_matches!(short, Err(AppendError::Corrupt(_)));
         assert_eq!(follower.end_offset(), 0);
         let own = batch(0, 1, 1);
         let appended = follower.append(sent(&own, &valid(&own), 0), 0);

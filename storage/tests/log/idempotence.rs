@@ -1,5 +1,7 @@
 //! Duplicate batches from idempotent producers, before and after restarts.
 
+use std::assert_matches;
+
 use protocol::records::{BatchBuilder, BatchOptions};
 use storage::log::{AppendError, Appended, Log, LogConfig, Origin, SequenceError};
 
@@ -53,14 +55,14 @@ fn duplicates_are_found_after_a_crash_and_after_a_clean_stop() {
             assert!(again.duplicate);
             assert_eq!((again.base_offset, again.last_offset), (2, 3));
             assert_eq!(log.end_offset(), 6);
-            assert!(matches!(
+            assert_matches!(
                 send(&log, &batch_of(0, 7, 1)).await,
                 Err(AppendError::Sequence(SequenceError::OutOfOrder {
                     expected: 6,
                     got: 7,
                     ..
                 }))
-            ));
+            );
             if clean {
                 broker.store.close().await.unwrap();
             }
@@ -72,14 +74,14 @@ fn duplicates_are_found_after_a_crash_and_after_a_clean_stop() {
             .unwrap();
         assert_eq!(send(&log, &batch_of(0, 6, 1)).await.unwrap().base_offset, 6);
         assert_eq!(send(&log, &batch_of(1, 0, 1)).await.unwrap().base_offset, 7);
-        assert!(matches!(
+        assert_matches!(
             send(&log, &batch_of(0, 7, 1)).await,
             Err(AppendError::Sequence(SequenceError::StaleEpoch {
                 current: 1,
                 got: 0,
                 ..
             }))
-        ));
+        );
     });
 }
 

@@ -5,6 +5,7 @@
     reason = "each test has one, with both operations"
 )]
 
+use std::assert_matches;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
@@ -144,10 +145,7 @@ async fn merge_segments(store: &Store, log: &Log) -> Result<CleanedGroup, CleanE
 
 async fn swap(log: &Log, group: CleanedGroup) {
     let swapped = log.swap(group).await;
-    assert!(
-        matches!(swapped, Ok(()) | Err(CleanError::Superseded)),
-        "{swapped:?}"
-    );
+    assert_matches!(swapped, Ok(()) | Err(CleanError::Superseded));
 }
 
 /// Merges the sealed segments, unless retention deletes one of them first.
@@ -174,7 +172,7 @@ fn a_read_during_a_swap_returns_either_the_old_or_the_compacted_segment() {
         let read = async {
             let slice = log.read(0, 1 << 20, i64::MAX, true).await.unwrap();
             let bytes = slice.to_vec(store.ring(), store.pool()).await.unwrap();
-            assert!(matches!(numbers(&bytes)[..], [0 | 1]));
+            assert_matches!(numbers(&bytes)[..], [0 | 1]);
         };
 
         let overlapped = interleave(polls, read, swap(&log, merged)).await;

@@ -1,6 +1,7 @@
 //! A partition whose directory is lost or emptied does not silently restart as an empty log. The
 //! other partitions are served, and restoring the directory restores its records.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -244,8 +245,5 @@ fn a_lost_first_segment_is_reported() {
     });
     fs::remove_file(dir_of(dir.path(), 0).join(format!("{:020}.log", 0))).unwrap();
     let opened = records(dir.path(), 0);
-    assert!(
-        matches!(opened, Err(OpenError::Corrupt { .. })),
-        "{opened:?}"
-    );
+    assert_matches!(opened, Err(OpenError::Corrupt { .. }));
 }

@@ -1,6 +1,7 @@
 //! A partition with unusable files goes offline without affecting the others, and loses none of its
 //! journal entries.
 
+use std::assert_matches;
 use std::path::Path;
 
 use protocol::partition_id::PartitionId;
@@ -67,7 +68,7 @@ fn other_partitions_are_served_and_entries_are_kept_for_a_later_startup() {
         };
         run(dir.path(), setup, async |broker| {
             assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 1)]);
-            assert!(matches!(broker.report.errors[0].1, OpenError::Io { .. }));
+            assert_matches!(broker.report.errors[0].1, OpenError::Io { .. });
             assert_eq!(records(&broker, 0).await, (0..20).collect::<Vec<_>>());
             fill(&broker.store, 2, 1).await;
         });
@@ -101,7 +102,7 @@ fn corrupt_partition_offsets_take_the_partition_offline() {
             assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 1)]);
             assert_eq!(records(&broker, 0).await, (0..10).collect::<Vec<_>>());
             let opened = Log::open(&broker.store, id(1), LogConfig::default()).await;
-            assert!(matches!(opened, Err(OpenError::Io { .. })));
+            assert_matches!(opened, Err(OpenError::Io { .. }));
         });
     }
     std::fs::remove_file(&offsets).unwrap();
@@ -132,7 +133,7 @@ fn a_directory_without_a_valid_topic_id_is_not_removed() {
         run(dir.path(), Setup::default(), async |broker| {
             assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 0)]);
             let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
-            assert!(matches!(opened, Err(OpenError::Io { .. })));
+            assert_matches!(opened, Err(OpenError::Io { .. }));
             assert!(Log::exists(&broker.store, &id(0)));
         });
         assert!(first_segment(dir.path(), 0).exists());

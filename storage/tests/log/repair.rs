@@ -1,6 +1,7 @@
 //! Offline verification and repair: corruption is found and reported accurately, valid batches keep
 //! their offsets, and no offset is reused.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 use storage::log::repair::incomplete;
@@ -188,10 +189,7 @@ fn a_truncated_log_continues_after_the_lost_offsets() {
     let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
-    assert!(
-        matches!(rejected, Err(OpenError::Corrupt { .. })),
-        "{rejected:?}"
-    );
+    assert_matches!(rejected, Err(OpenError::Corrupt { .. }));
     let (_, report) = check(dir.path());
     assert_eq!(lost(&report).last(), Some(&(base + 1..60)));
     repair(dir.path(), RepairOptions::default());
@@ -214,10 +212,7 @@ fn a_partition_that_stayed_closed_is_opened_again() {
     let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
-    assert!(
-        matches!(rejected, Err(OpenError::Corrupt { .. })),
-        "{rejected:?}"
-    );
+    assert_matches!(rejected, Err(OpenError::Corrupt { .. }));
     repair(dir.path(), RepairOptions::default());
     let left: Vec<u64> = (0..13).filter(|number| *number != 2).collect();
     assert_eq!(records(dir.path()), (left, 13));
@@ -260,7 +255,7 @@ fn corrupt_offsets_need_a_log_start_offset_from_the_operator() {
     let (_, report) = check(dir.path());
     let first = report.start_offset;
     let rejected = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(rejected, Err(RepairError::NeedsLogStart { first: found }) if found == first));
+    assert_matches!(rejected, Err(RepairError::NeedsLogStart { first: found }) if found == first);
     let options = RepairOptions {
         log_start_offset: Some(25),
         ..RepairOptions::default()
@@ -288,7 +283,7 @@ fn an_interrupted_repair_is_finished() {
     let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
-    assert!(matches!(rejected, Err(OpenError::RepairInProgress { .. })));
+    assert_matches!(rejected, Err(OpenError::RepairInProgress { .. }));
     let plan = repair(dir.path(), RepairOptions::default());
     assert_eq!(plan.steps, [RepairStep::Finish]);
     let gone = (base + 1).unsigned_abs();
@@ -303,7 +298,7 @@ fn a_corrupt_topic_id_must_be_given_by_the_operator() {
     corrupt_byte(&partition(dir.path()).join("partition.metadata"), 30);
     let (_, report) = check(dir.path());
     let rejected = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(rejected, Err(RepairError::NeedsTopicId)));
+    assert_matches!(rejected, Err(RepairError::NeedsTopicId));
     let topic_id = id(0).topic_id;
     let options = RepairOptions {
         topic_id: Some(topic_id),
@@ -358,7 +353,7 @@ fn a_journal_repair_loses_only_the_corrupt_commit() {
     assert!(JournalRepair::all(&Journals::read(dir.path()).unwrap()).is_empty());
     run(dir.path(), Setup::default(), async |broker| {
         let rejected = Log::open(&broker.store, id(0), config()).await.unwrap_err();
-        assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
+        assert_matches!(rejected, OpenError::Corrupt { .. });
         broker.store.close().await.unwrap();
     });
     // the journal that knew what was durable is empty now
@@ -399,14 +394,14 @@ fn a_lost_log_continues_at_the_offset_from_the_operator() {
     let (_, report) = check(dir.path());
     assert!(report.has_corruption());
     let rejected = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(rejected, Err(RepairError::NeedsOffsetOfMissing)));
+    assert_matches!(rejected, Err(RepairError::NeedsOffsetOfMissing));
     let from = |offset| RepairOptions {
         log_start_offset: Some(offset),
         ..RepairOptions::default()
     };
     let known = i64::try_from(RECORDS).unwrap() + 3;
     let rejected = RepairPlan::new(&report, from(known - 1));
-    assert!(matches!(rejected, Err(RepairError::OffsetAlreadyUsed { least }) if least == known));
+    assert_matches!(rejected, Err(RepairError::OffsetAlreadyUsed { least }) if least == known);
     repair(dir.path(), from(100));
     assert!(is_marked(dir.path()));
     assert!(!check(dir.path()).1.has_corruption());

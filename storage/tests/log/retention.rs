@@ -1,6 +1,7 @@
 //! Retention deletes segments by age, by size and by the log start offset: permanently, with their
 //! files, and without disturbing readers.
 
+use std::assert_matches;
 use std::path::Path;
 use std::rc::Rc;
 
@@ -78,7 +79,7 @@ fn expired_segments_are_deleted_durably() {
             assert!(log.size_bytes() < size);
             check(&store, &log, 300).await;
             let below = log.read(start - 1, 100, i64::MAX, true).await;
-            assert!(matches!(below, Err(ReadError::OutOfRange { .. })));
+            assert_matches!(below, Err(ReadError::OutOfRange { .. }));
             assert_eq!(log.enforce_retention(time_of(250)).await.unwrap(), 0);
             settle().await;
             start
@@ -197,9 +198,7 @@ fn a_reader_keeps_the_file_that_it_has() {
         async |Broker { store, .. }| {
             let log = open(&store, by_age(100)).await;
             let slice = log.read(0, 1_000, i64::MAX, true).await.unwrap();
-            assert!(
-                matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none())
-            );
+            assert_matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none());
             log.enforce_retention(i64::MAX).await.unwrap();
             settle().await;
             assert_eq!(log.start_offset(), 300);

@@ -1,5 +1,6 @@
 //! The scrubber finds corruption in sealed segments, and the corrupt ranges are no longer served.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
@@ -132,9 +133,7 @@ fn reads_fail_only_for_corrupt_ranges() {
             assert_eq!(before.bytes as u64, size);
             for offset in [corrupt, corrupt + 9] {
                 let read = log.read(offset, 1 << 20, i64::MAX, true).await;
-                assert!(
-                    matches!(read, Err(ReadError::Corrupt { position, .. }) if position == size)
-                );
+                assert_matches!(read, Err(ReadError::Corrupt { position, .. }) if position == size);
             }
             let behind = read_all(&store, &log, corrupt + 10, 1 << 20).await;
             let first = corrupt.unsigned_abs() + 10;
@@ -168,7 +167,7 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
         log.delete().await.unwrap();
         let mut throttle = Throttle::new(SharedRate::new(1e9));
         let found = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
-        assert!(matches!(found, ScrubResult::Gone), "{found:?}");
+        assert_matches!(found, ScrubResult::Gone);
     });
 }
 
@@ -223,7 +222,7 @@ fn offsets_of_a_missing_segment_are_not_skipped() {
         async |Broker { store, .. }| {
             let log = Log::open(&store, id(0), config()).await.unwrap();
             let read = log.read(job.base_offset, 1 << 20, i64::MAX, true).await;
-            assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
+            assert_matches!(read, Err(ReadError::Corrupt { .. }));
             let behind = numbers(&read_all(&store, &log, next, 1 << 20).await);
             let first = next.unsigned_abs();
             assert_eq!(behind, (first..BATCHES * 10).collect::<Vec<_>>());

@@ -1,6 +1,7 @@
 //! The log start offset never moves back: after a clean or unclean shutdown, or when the files that
 //! it needs are corrupt or missing.
 
+use std::assert_matches;
 use std::path::Path;
 use std::rc::Rc;
 
@@ -39,10 +40,7 @@ async fn check(store: &Store, log: &Rc<Log>, start: i64, end: i64) {
         "at most the rest of a batch"
     );
     let below = log.read(start - 1, 100, i64::MAX, true).await;
-    assert!(
-        matches!(below, Err(ReadError::OutOfRange { .. })),
-        "{below:?}"
-    );
+    assert_matches!(below, Err(ReadError::OutOfRange { .. }));
 }
 
 /// The base offsets of the segments that have files.

@@ -2,6 +2,7 @@
 //! offset and the aborted transactions of any range, through rolls, checkpoints, clean stops and
 //! crashes.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -253,10 +254,10 @@ fn epochs_and_open_transactions_survive_a_crash() {
             ..bumped
         };
         let rejected = log.append(ended(&not_bumped), 5_000);
-        assert!(matches!(
+        assert_matches!(
             rejected,
             Err(AppendError::Sequence(SequenceError::StaleEpoch { .. }))
-        ));
+        );
         durably(&broker.store, &log, || log.append(ended(&bumped), 5_000)).await;
     });
     run(dir.path(), Setup::default(), async |broker| {
@@ -270,10 +271,10 @@ fn epochs_and_open_transactions_survive_a_crash() {
         );
         let stale = records_of(5, 1, 10);
         let rejected = log.append(sent(&stale, &valid(&stale), 0), 5_000);
-        assert!(matches!(
+        assert_matches!(
             rejected,
             Err(AppendError::Sequence(SequenceError::StaleEpoch { .. }))
-        ));
+        );
         assert_eq!(log.aborted_transactions(0, 1).await.unwrap().len(), 1);
     });
 }

@@ -33,9 +33,9 @@ const FIRST_FACTOR: f64 = 1.12;
 const SETTLE_SECONDS: f64 = 1.0;
 const HOLD_SECONDS: f64 = 4.0;
 const CONFIRM_SECONDS: f64 = 30.0;
-const STEADY_WITHIN: Duration = Duration::from_secs(60);
+const STEADY_WITHIN: Duration = Duration::from_mins(1);
 /// A compiler that shares two cores with the load takes minutes.
-const KAFKA_STEADY_WITHIN: Duration = Duration::from_secs(300);
+const KAFKA_STEADY_WITHIN: Duration = Duration::from_mins(5);
 /// What a search usually takes. Kafka misses more of its confirmations.
 const SEARCH_SECONDS: f64 = 200.0;
 const KAFKA_SEARCH_SECONDS: f64 = 250.0;

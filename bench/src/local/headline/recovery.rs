@@ -39,7 +39,7 @@ const FILL_SHARE: f64 = 0.7;
 /// How long the last load runs before the kill, and how long the broker then stays down.
 const LOAD_TIME: Duration = Duration::from_secs(2);
 const DOWN_TIME: Duration = Duration::from_secs(2);
-const READY_TIMEOUT: Duration = Duration::from_secs(120);
+const READY_TIMEOUT: Duration = Duration::from_mins(2);
 const REQUEST_TIMEOUT_MS: i32 = 30_000;
 
 /// The load during which the broker was killed.

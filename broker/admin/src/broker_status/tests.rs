@@ -1,5 +1,7 @@
 //! The diagnosis of staged loads.
 
+use std::assert_matches;
+
 use super::*;
 
 const KIB: f64 = 1024.0;
@@ -92,12 +94,9 @@ fn with_quota(load: Load, cores: f64, exhausted: f64) -> Load {
 #[track_caller]
 fn assert_limit(load: &Load, kind: LimitKind, description: &str, advice: &str) {
     let limits = diagnose(load);
-    assert!(
-        matches!(&limits[..], [limit] if limit.kind == kind
+    assert_matches!(&limits[..], [limit] if limit.kind == kind
             && limit.description.contains(description)
-            && limit.advice.contains(advice)),
-        "expected {kind:?}, {description:?}, {advice:?}: {limits:#?}"
-    );
+            && limit.advice.contains(advice), "expected {kind:?}, {description:?}, {advice:?}");
 }
 
 #[test]

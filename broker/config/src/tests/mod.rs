@@ -1,5 +1,6 @@
 //! Tests of loading a configuration: precedence, errors and notices.
 
+use std::assert_matches;
 use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -126,7 +127,7 @@ fn the_file_given_beats_the_mounted_file() {
     );
     inputs.file = Some(directory.path().join("missing"));
     let error = load(&inputs, &machine()).unwrap_err();
-    assert!(matches!(error, ConfigError::Unreadable { .. }), "{error}");
+    assert_matches!(error, ConfigError::Unreadable { .. });
 }
 
 #[test]
@@ -148,15 +149,12 @@ fn the_cleaner_threads_follow_the_shards_unless_they_are_set() {
 #[test]
 fn an_oversized_file_is_rejected() {
     let error = load_file(&"x".repeat(2 << 20)).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            ConfigError::TooLong {
-                bytes: 2_097_152,
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        ConfigError::TooLong {
+            bytes: 2_097_152,
+            ..
+        }
     );
 }
 

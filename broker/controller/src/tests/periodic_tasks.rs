@@ -16,7 +16,7 @@ use crate::{ControllerContext, ControllerSettings};
 
 const LONG_SESSION: (&str, &str) = ("broker.session.timeout.ms", "36000000");
 const UNCLEAN: &str = "unclean.leader.election.enable";
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn configured(values: &[(&str, &str)]) -> ControllerSettings {
     ControllerSettings {

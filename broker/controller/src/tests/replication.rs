@@ -432,7 +432,7 @@ fn preferred_leaders_return_after_a_while() {
     );
     let next = harness.call(|image, context| periodic_tasks.run_next(image, context));
     assert_eq!(next, None);
-    assert!(periodic_tasks.next_due() > Duration::from_secs(300));
+    assert!(periodic_tasks.next_due() > Duration::from_mins(5));
 }
 
 #[test]

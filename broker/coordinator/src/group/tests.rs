@@ -15,7 +15,7 @@ use crate::group::harness::{GROUP, Harness, committer, joining, settings};
 use crate::group::offset_commit::{Committer, OffsetToCommit};
 use crate::machine::Transaction;
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 #[test]
 fn any_client_may_commit_to_an_empty_group() {
@@ -562,7 +562,7 @@ impl Run {
 
     /// Once the clients stop, every request gets a response and the group becomes empty.
     fn end(mut self) {
-        self.harness.advance(Duration::from_secs(600));
+        self.harness.advance(Duration::from_mins(10));
         self.take_responses();
         assert_eq!(self.harness.waiting(), 0, "every request got a response");
         if self.harness.groups.get(GROUP).is_some() {

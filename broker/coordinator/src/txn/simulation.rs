@@ -13,6 +13,7 @@
 //! Transactional ids start near the last epoch, and the first batch of an epoch uses all sequences
 //! but one, so that producer ids rotate and sequences wrap.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -122,15 +123,12 @@ impl Partition {
         };
         match self.producers.check(&header, EXPIRY) {
             Err(SequenceError::StaleEpoch { .. }) => return false,
-            checked => assert!(
-                matches!(checked, Ok(Sequence::First | Sequence::New)),
-                "SEQUENCE: {checked:?}"
-            ),
+            checked => assert_matches!(checked, Ok(Sequence::First | Sequence::New), "SEQUENCE"),
         }
         self.producers.record(&header, 0, Arrival::REPLAYED);
         self.sequences.insert(key, used + count);
         let retried = self.producers.check(&header, EXPIRY);
-        assert!(matches!(retried, Ok(Sequence::Duplicate(_))), "SEQUENCE");
+        assert_matches!(retried, Ok(Sequence::Duplicate(_)), "SEQUENCE");
         self.entries.push(Entry::Record {
             producer,
             transaction,

@@ -12,7 +12,7 @@ const REACHABLE_LIFETIME: Duration = Duration::from_secs(3);
 /// The lifetime of every other result, including a failure.
 const UNCONFIRMED_LIFETIME: Duration = Duration::from_millis(500);
 /// A name that has not been looked up for this long is removed.
-const RETENTION: Duration = Duration::from_secs(600);
+const RETENTION: Duration = Duration::from_mins(10);
 
 /// At least one address, or the resolver's error message.
 pub(super) type Found = Result<Vec<SocketAddr>, String>;
@@ -69,6 +69,7 @@ impl Cache {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::Ipv4Addr;
 
     use super::*;
@@ -108,10 +109,7 @@ mod tests {
     #[test]
     fn a_failure_is_shared_briefly() {
         let cache = cache_with(Err("unknown".to_owned()));
-        assert!(matches!(
-            cache.current("broker", Duration::ZERO),
-            Some(Err(_))
-        ));
+        assert_matches!(cache.current("broker", Duration::ZERO), Some(Err(_)));
         assert!(cache.current("broker", UNCONFIRMED_LIFETIME).is_none());
     }
 

@@ -31,7 +31,7 @@ use crate::reassign::min_isr::min_isrs;
 pub const BALANCER_CLIENT_ID: &str = "millrace-balancer";
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause after a failure doubles up to this.
-const BACKOFF_MAX: Duration = Duration::from_secs(300);
+const BACKOFF_MAX: Duration = Duration::from_mins(5);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Never returns. `active_image` gives the latest metadata while this node is the active controller.

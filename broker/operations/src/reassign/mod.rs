@@ -40,12 +40,12 @@ use super::state::ClusterState;
 use crate::health::{UnsafeRemoval, check_removal};
 
 /// The default time after which a reassignment that does not advance is reported.
-pub const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+pub const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 /// The pause after a poll is as long as the poll took, within these limits, to spare a large cluster.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 /// How long polls may fail, to outlast a restart or a controller failover.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 /// Polls to wait for a target broker, which may still be starting.
 const BLOCKED_POLLS_MAX: u32 = 3;
 

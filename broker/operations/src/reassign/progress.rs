@@ -12,7 +12,7 @@ use crate::sizes::Sizes;
 use crate::state::ClusterState;
 
 /// The estimate uses the rate of this much recent time.
-const ESTIMATE_WINDOW: Duration = Duration::from_secs(60);
+const ESTIMATE_WINDOW: Duration = Duration::from_mins(1);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
@@ -187,7 +187,7 @@ mod tests {
         broker: 1,
         may_shrink: false,
     };
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_mins(1);
 
     /// Partition 0 moves from broker 1 to broker 2, and partition 1 is pending.
     fn moving() -> ClusterState {

@@ -414,6 +414,8 @@ pub fn restrict_permissions(metadata_dir: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use protocol::types::Uuid;
 
     use super::*;
@@ -522,10 +524,7 @@ mod tests {
         check(&data, &metadata).unwrap(); // a first start
         fill(&data, false);
         let missing = check(&data, &metadata).unwrap_err();
-        assert!(
-            matches!(missing, DataDirsError::NoMetadata { .. }),
-            "{missing}"
-        );
+        assert_matches!(missing, DataDirsError::NoMetadata { .. });
         let missing = check(&data, &data).unwrap_err().to_string();
         assert!(missing.contains("orders-0"), "{missing}");
         fill_metadata(&metadata);
@@ -539,10 +538,10 @@ mod tests {
         fill(&data, true);
         check(&data, &data).unwrap();
         let moved = check(&data, &metadata).unwrap_err();
-        assert!(matches!(moved, DataDirsError::Moved { .. }), "{moved}");
+        assert_matches!(moved, DataDirsError::Moved { .. });
         let empty = folder.path().join("not mounted");
         let gone = check(&empty, &data).unwrap_err();
-        assert!(matches!(gone, DataDirsError::NoData { .. }), "{gone}");
+        assert_matches!(gone, DataDirsError::NoData { .. });
         put(&empty, &[("inventory", "")]);
         check(&empty, &data).unwrap();
     }
@@ -560,10 +559,7 @@ mod tests {
             check(&at(data), &at(metadata)).unwrap();
         }
         let swapped = check(&at("d1"), &at("m2")).unwrap_err();
-        assert!(
-            matches!(swapped, DataDirsError::Swapped { .. }),
-            "{swapped}"
-        );
+        assert_matches!(swapped, DataDirsError::Swapped { .. });
     }
 
     #[test]

@@ -68,6 +68,8 @@ pub(super) fn unwrap<R: Request>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use protocol::messages::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
     use security::principal::{Caller, Principal};
 
@@ -117,7 +119,7 @@ mod tests {
         let read = unwrap::<CreateTopicsRequest>(envelope(ErrorCode::None), 7);
         assert_eq!(read.unwrap(), response);
         let moved = unwrap::<CreateTopicsRequest>(envelope(ErrorCode::NotController), 7);
-        assert!(matches!(moved, Err(EnvelopeError::NotController)));
+        assert_matches!(moved, Err(EnvelopeError::NotController));
         let empty = EnvelopeResponse::default();
         assert!(unwrap::<CreateTopicsRequest>(empty, 7).is_err());
     }

@@ -28,7 +28,7 @@ use crate::driver::queue::{ControlQueue, Event};
 /// The number of client requests in flight, each on its own connection. The broker's own requests have as many
 /// again, so that an ISR change never waits behind admin requests.
 const IN_FLIGHT_MAX: usize = 8;
-const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(1);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]

@@ -213,6 +213,8 @@ fn is_change(entry: &Entry) -> bool {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use std::assert_matches;
+
     use controller::fixtures::cluster;
     use metadata::snapshot::image_records;
     use protocol::messages::metadata::{FeatureLevelRecord, NoOpRecord};
@@ -298,7 +300,7 @@ pub(crate) mod tests {
                 .is_empty()
         );
         let too_large = apply(&mut loader, &log);
-        assert!(matches!(too_large, Err(LoadError::TransactionTooLarge)));
+        assert_matches!(too_large, Err(LoadError::TransactionTooLarge));
         loader.rewind();
         assert!(apply(&mut loader, &log).is_ok());
     }
@@ -342,7 +344,7 @@ pub(crate) mod tests {
         // A recreated cluster has the same id but none of the topics.
         let recreated = snapshot_of(&ClusterImage::empty("c".into()));
         let foreign = loader.load(position, &recreated, 1);
-        assert!(matches!(foreign, Err(LoadError::MissingRegistration)));
+        assert_matches!(foreign, Err(LoadError::MissingRegistration));
         assert_eq!(loader.image.brokers, expected.brokers);
     }
 }

@@ -1,5 +1,6 @@
 //! Tests fetching the metadata log from a control thread on a real directory.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -149,7 +150,7 @@ fn a_follower_gets_the_bytes_of_the_segment() {
     let (at, log) = follow(&control, START);
     assert_eq!(at.offset, at.high_watermark);
     let records = control_records(&log);
-    assert!(matches!(records[0], ControlRecord::LeaderChange { .. }));
+    assert_matches!(records[0], ControlRecord::LeaderChange { .. });
     assert_eq!(records[1], ControlRecord::KraftVersion { kraft_version: 1 });
     assert_eq!(voter_ports(&records), [9093]);
     control.stop();
@@ -211,12 +212,12 @@ fn a_log_that_names_its_voters_needs_no_formatting_to_find_others() {
     let (control, _published) = start_with(options(directory.path())).unwrap();
     control.stop();
     let led_alone = start_with(with_others(cluster_options(directory.path(), 9093)));
-    assert!(matches!(
+    assert_matches!(
         led_alone,
         Err(ControlError::InitialQuorum(
             InitialQuorumError::HasOwnCluster
         ))
-    ));
+    );
     let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     control.stop();
     let (control, _published) =

@@ -4,6 +4,7 @@ mod fetching;
 mod quorum_recovery;
 mod timeouts;
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -117,9 +118,7 @@ fn start_with(options: ControlOptions) -> Result<(Running, Published), ControlEr
         send_until_active(&control.handle(), &request.into_control(0));
     }
     let result = send_until_active(&control.handle(), &request.into_control(4));
-    assert!(
-        matches!(result, ControlResponse::BrokerRegistration(response) if response.error_code == 0)
-    );
+    assert_matches!(result, ControlResponse::BrokerRegistration(response) if response.error_code == 0);
     let is_registered = |image: &Arc<ClusterImage>| {
         let broker = image.brokers.get(&1);
         broker.is_some_and(|broker| broker.incarnation_id == incarnation_id)

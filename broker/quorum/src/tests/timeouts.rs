@@ -11,7 +11,7 @@ use crate::log::voters::{ControlBatches, voter};
 use crate::node_options::{control_options, raft_config};
 
 const LEADER: i32 = 2;
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 #[derive(Debug)]
 struct Zero;

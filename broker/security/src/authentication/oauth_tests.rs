@@ -18,7 +18,7 @@ use serde_json::json;
 use super::{SaslServerConfig, credentials, jwt};
 
 const PACKAGE: &str = "org.apache.kafka.common.security";
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 type Values<'a> = &'a [(&'a str, &'a str)];
 type Load = fn(&Provider, Values<'_>) -> anyhow::Result<()>;

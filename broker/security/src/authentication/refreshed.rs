@@ -10,7 +10,7 @@ use arc_swap::ArcSwap;
 use runtime::clock;
 
 /// Minimum interval between early refreshes, because clients can trigger them.
-const EARLY_INTERVAL: Duration = Duration::from_secs(60);
+const EARLY_INTERVAL: Duration = Duration::from_mins(1);
 const DELAY_MIN: Duration = Duration::from_millis(100);
 /// A backoff of zero would never grow.
 const BACKOFF_MIN: Duration = Duration::from_millis(1);

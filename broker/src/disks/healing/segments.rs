@@ -21,7 +21,7 @@ use crate::shard::semaphore::Semaphore;
 use crate::shard::stalls::StallKind;
 
 /// The longest backoff after a copy has failed.
-const BACKOFF_MAX: Duration = Duration::from_secs(600);
+const BACKOFF_MAX: Duration = Duration::from_mins(10);
 
 /// The replicas of one shard that have corrupt segments.
 #[derive(Debug)]

@@ -26,7 +26,7 @@ const REQUEST_BYTES_PER_SECOND_MIN: u64 = 64 * 1024;
 /// How often a muted connection checks whether it must close.
 const MUTED_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A connection that is muted for longer counts as idle: its client may be gone long before it is read again.
-const MUTED_ACTIVE_MAX: Duration = Duration::from_secs(600);
+const MUTED_ACTIVE_MAX: Duration = Duration::from_mins(10);
 /// How often a connection that waits for its responses, and so is not read, checks whether its peer has closed it.
 const CLOSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 

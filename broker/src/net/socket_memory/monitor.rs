@@ -33,7 +33,7 @@ const REUSING_CHECKS: u8 = 8;
 
 /// A shortage begins with a reset, and ends when the sockets have been within their budget for this long. Meanwhile
 /// connections are accepted one at a time and their buffers do not grow, or the same clients would fill the cgroup again.
-const SHORTAGE_TIME: Duration = Duration::from_secs(60);
+const SHORTAGE_TIME: Duration = Duration::from_mins(1);
 
 static IS_SHORT: AtomicBool = AtomicBool::new(false);
 static IS_RESET_DUE: AtomicBool = AtomicBool::new(false);

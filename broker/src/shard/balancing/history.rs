@@ -11,9 +11,9 @@ use super::rules::{Cause, Move, Restrictions};
 const LOAD_LAG: Duration = Duration::from_secs(15);
 /// A replica that could not move is left alone for this long, times the number of its attempts.
 const REFUSAL_BACKOFF: Duration = Duration::from_secs(5);
-const REFUSAL_BACKOFF_MAX: Duration = Duration::from_secs(600);
+const REFUSAL_BACKOFF_MAX: Duration = Duration::from_mins(10);
 /// Refusals, and moves of replicas that have been idle since, are forgotten after this time.
-const RETENTION: Duration = Duration::from_secs(3600);
+const RETENTION: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Default)]
 pub(super) struct History {

@@ -10,8 +10,8 @@ use super::CHECK_INTERVAL;
 use super::history::History;
 use super::rules::{Move, Planner, Replica, ShardLoad};
 
-const DELAY: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
+const DELAY: Duration = Duration::from_mins(1);
+const HOUR: Duration = Duration::from_hours(1);
 /// Each measured weight differs from the true one by up to this part.
 const NOISE: f64 = 0.1;
 

@@ -6,10 +6,10 @@ const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Shorter failures are normal, for example while a new leader learns of its election.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// An activity that is no longer attempted has ended, for example because its partition was reassigned. This is longer
 /// than the timeout of any single attempt.
-const ABANDONED_AFTER: Duration = Duration::from_secs(120);
+const ABANDONED_AFTER: Duration = Duration::from_mins(2);
 
 #[derive(Debug)]
 pub(super) struct History {

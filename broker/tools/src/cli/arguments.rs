@@ -282,6 +282,8 @@ fn listener(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use clap::CommandFactory;
 
     use super::*;
@@ -352,6 +354,6 @@ mod tests {
         assert!(format.standalone && !format.no_initial_controllers);
         let joins = ["storage", "format", "-N", "-g", "-r", "4.3", "-f", "a=1"];
         let line = parse(&[&joins[..], &["--feature", "b=1"]].concat());
-        assert!(matches!(line.command, Some(Command::Storage(_))));
+        assert_matches!(line.command, Some(Command::Storage(_)));
     }
 }

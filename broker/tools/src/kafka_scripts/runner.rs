@@ -19,7 +19,7 @@ use crate::target::Target;
 use crate::text::pair;
 
 /// Init containers that create topics rely on this timeout while their broker starts.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(1);
 const RETRY_TIMEOUT_AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// What `--version` prints: the release whose scripts these are.
 const KAFKA_VERSION: &str = "4.4.0";

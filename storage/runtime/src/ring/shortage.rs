@@ -11,7 +11,7 @@ use crate::{clock, tasks};
 
 const PAUSE: Duration = Duration::from_millis(50);
 /// The minimum interval between warnings.
-const WARN_EVERY: Duration = Duration::from_secs(60);
+const WARN_EVERY: Duration = Duration::from_mins(1);
 
 /// The callbacks that close idle files, and the time of the last warning.
 #[derive(Default)]

@@ -212,6 +212,8 @@ pub fn check_truncation(
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use protocol::records::{BatchBuilder, BatchOptions, patch_base_offset};
     use protocol::types::Uuid;
@@ -314,7 +316,7 @@ pub(crate) mod tests {
             scan.step(&log[..100], log.len() as u64),
             Found::NeedsBytes(log.len())
         );
-        assert!(matches!(scan.step(&log, log.len() as u64), Found::Batch(_)));
+        assert_matches!(scan.step(&log, log.len() as u64), Found::Batch(_));
     }
 
     /// An append of ten records; a large one is carried only from its last page on.

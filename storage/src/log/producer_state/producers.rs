@@ -338,6 +338,8 @@ fn next_sequence(last: i32) -> i32 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -395,10 +397,10 @@ mod tests {
     fn duplicate_beyond_five_batches_is_out_of_order() {
         let sent: Vec<BatchHeader> = (0..6).map(|n| batch(0, n, 1, i64::from(n))).collect();
         let producers = known(&sent);
-        assert!(matches!(
+        assert_matches!(
             producers.check(&sent[1], EXPIRY),
             Ok(Sequence::Duplicate(_))
-        ));
+        );
         assert_eq!(
             producers.check(&sent[0], EXPIRY),
             Err(SequenceError::OutOfOrder {
@@ -468,7 +470,7 @@ mod tests {
             Ok(Sequence::New)
         );
         let again = producers.check(&batch(0, 0, 1, -1), later);
-        assert!(matches!(again, Ok(Sequence::Duplicate(_))));
+        assert_matches!(again, Ok(Sequence::Duplicate(_)));
         producers.expire(later);
         assert!(producers.is_empty());
     }
@@ -483,7 +485,7 @@ mod tests {
             expiration_ms: 60_000,
         };
         let retried = producers.check(&old, expiry);
-        assert!(matches!(retried, Ok(Sequence::Duplicate(_))), "{retried:?}");
+        assert_matches!(retried, Ok(Sequence::Duplicate(_)));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// Consumers that are further apart than this each have the bytes verified.
-const LIFETIME: Duration = Duration::from_secs(300);
+const LIFETIME: Duration = Duration::from_mins(5);
 /// Each sequential reader needs one range.
 const RANGES_MAX: usize = 64;
 

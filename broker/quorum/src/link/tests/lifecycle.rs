@@ -1,5 +1,6 @@
 //! Tests a broker's lifecycle against a remote controller: registration, forwarding and controlled shutdown.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -210,10 +211,7 @@ fn a_failed_startup_reports_the_reason() {
     let folder = tempfile::tempdir().unwrap();
     let newer = MockController::start(&[("metadata.version", 30), ("share.version", 9)]);
     let rejected = start(options(folder.path(), newer.port)).unwrap_err();
-    assert!(
-        matches!(&rejected, JoinError::UnmetRequirement(UnmetRequirement::Feature { name, .. }) if name == "share.version"),
-        "{rejected}"
-    );
+    assert_matches!(&rejected, JoinError::UnmetRequirement(UnmetRequirement::Feature { name, .. }) if name == "share.version");
     let silent = MockController::start(&FEATURES);
     silent.inject(ApiKey::ApiVersions, &[InjectedFault::Disconnect; 1000]);
     let mut options = options(folder.path(), silent.port);

@@ -1,5 +1,6 @@
 //! Tests the observer against valid and hostile leader responses.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -88,7 +89,7 @@ fn caught_up_observer() -> MetadataObserver {
     let step = observer
         .process_fetch_response(response_with(data(2, &log)))
         .unwrap();
-    assert!(matches!(step, Step::Fetched { updates, has_more: true } if updates.len() == 2));
+    assert_matches!(step, Step::Fetched { updates, has_more: true } if updates.len() == 2);
     observer
 }
 
@@ -99,7 +100,7 @@ fn a_backlog_becomes_one_image() {
         .map(|offset| batch(i64::from(offset), 3, &[level(offset)]))
         .collect();
     let step = observer.process_fetch_response(response_with(data(900, &log)));
-    assert!(matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1));
+    assert_matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1);
     assert_eq!((level_of(&observer), observer.applied_offset()), (899, 899));
     assert_eq!(fetch_position(&observer), (1_000, 3, 3));
 }
@@ -123,7 +124,7 @@ fn any_controller_names_the_leader() {
         id: LEADER,
         address: Some((String::from("h"), 9093)),
     };
-    assert!(matches!(step, Step::NotLeader(Some(leader)) if leader == expected));
+    assert_matches!(step, Step::NotLeader(Some(leader)) if leader == expected);
     assert_eq!(fetch_position(&observer), (0, 0, 3));
 }
 
@@ -174,10 +175,7 @@ fn diverging_records_are_truncated_unless_committed() {
         let cause = observer
             .process_fetch_response(diverging(epoch, end))
             .unwrap_err();
-        assert!(
-            matches!(cause, FetchError::CommittedRecordsMissing { applied: 1 }),
-            "{cause}"
-        );
+        assert_matches!(cause, FetchError::CommittedRecordsMissing { applied: 1 });
         assert_eq!(level_of(&observer), 2);
     }
 }
@@ -239,13 +237,13 @@ fn invalid_responses_change_nothing() {
     );
     // A batch from an epoch later than the leader's is skipped without an error.
     let step = observer.process_fetch_response(response_with(data(9, &[batch(2, 4, &[level(9)])])));
-    assert!(matches!(
+    assert_matches!(
         step,
         Ok(Step::Fetched {
             has_more: false,
             ..
         })
-    ));
+    );
 }
 
 /// A chunk of the snapshot whose end offset is 9.
@@ -283,10 +281,7 @@ fn sent_to_snapshot() -> MetadataObserver {
     observer
         .process_fetch_response(response_with(data))
         .unwrap();
-    assert!(matches!(
-        observer.next_request(),
-        OutboundRequest::Snapshot(_)
-    ));
+    assert_matches!(observer.next_request(), OutboundRequest::Snapshot(_));
     observer
 }
 
@@ -307,7 +302,7 @@ fn a_snapshot_is_fetched_in_chunks_before_the_log() {
         Ok(half)
     );
     let step = observer.process_snapshot_response(chunk(bytes.len(), half, bytes.slice(half..)));
-    assert!(matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1));
+    assert_matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1);
     assert_eq!(observer.loader().image().brokers, expected.brokers);
     assert_eq!(fetch_position(&observer), (9, 3, 3));
     assert!(!observer.is_caught_up());

@@ -1,5 +1,7 @@
 //! Stores made by OpenSSL 3.0 and by Java 17's `keytool`: the same key and certificates in each.
 
+use std::assert_matches;
+
 use super::*;
 
 const PASSWORD: Option<&str> = Some("changeit");
@@ -69,8 +71,8 @@ fn an_encrypted_key_opens_in_either_generation_of_encryption() {
     for key in [sample!("pbes1.key"), sample!("pbes2.key")] {
         let opened = key_of(key, PASSWORD).unwrap();
         assert_eq!(opened.secret_der(), plain.secret_der());
-        assert!(matches!(key_of(key, Some("no")), Err(StoreError::Password)));
-        assert!(matches!(key_of(key, None), Err(StoreError::NoPassword)));
+        assert_matches!(key_of(key, Some("no")), Err(StoreError::Password));
+        assert_matches!(key_of(key, None), Err(StoreError::NoPassword));
     }
     key_of(sample!("sec1.key"), None).unwrap();
 }
@@ -93,12 +95,12 @@ fn a_wrong_password_is_distinguished_from_corruption() {
         sample!("java.p12"),
     ] {
         let error = key_store(bytes, Some("wrong"), None).unwrap_err();
-        assert!(matches!(error, StoreError::Password), "{error}");
+        assert_matches!(error, StoreError::Password);
     }
     let error = key_store(sample!("java.p12"), None, None).unwrap_err();
-    assert!(matches!(error, StoreError::NoPassword), "{error}");
+    assert_matches!(error, StoreError::NoPassword);
     let error = key_store(b"#!/bin/sh", None, None).unwrap_err();
-    assert!(matches!(error, StoreError::UnknownFormat), "{error}");
+    assert_matches!(error, StoreError::UnknownFormat);
 }
 
 #[test]

@@ -302,7 +302,7 @@ fn no_wake_up_is_lost_between_two_rings() {
             })
         };
         for _ in 0..2 {
-            let end = finished.recv_timeout(Duration::from_secs(120));
+            let end = finished.recv_timeout(Duration::from_mins(2));
             let at = (
                 there.0.load(Ordering::Relaxed),
                 back.0.load(Ordering::Relaxed),

@@ -277,13 +277,13 @@ impl Simulation {
 fn simulate(seed: u64) {
     let mut simulation = Simulation::new(seed);
     for _ in 0..3 {
-        let end = simulation.harness.clock + Duration::from_secs(120);
+        let end = simulation.harness.clock + Duration::from_mins(2);
         simulation.run(end, false);
         if simulation.clients.is_empty() {
             simulation.join();
         }
         // Expired members are fenced, and the remaining ones converge.
-        let end = simulation.harness.clock + Duration::from_secs(120);
+        let end = simulation.harness.clock + Duration::from_mins(2);
         simulation.run(end, true);
         simulation.check_converged();
     }

@@ -36,7 +36,7 @@ use crate::cli::print_error;
 /// Exit code if the bundle was written without some of its parts.
 const INCOMPLETE: u8 = 3;
 const NO_LEADER: &str = "only the active controller knows their addresses, and none responds";
-const PART_TIMEOUT: Duration = Duration::from_secs(60);
+const PART_TIMEOUT: Duration = Duration::from_mins(1);
 /// Names of topics, groups and users are not for every user of the machine.
 const OWNER_ONLY: u32 = 0o700;
 
