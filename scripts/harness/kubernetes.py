@@ -39,6 +39,7 @@ class Kubernetes:
             "SOURCE": paths.ROOT,
             "BINARY": paths.MILLRACE,
             "OLD_BINARY": old_binary or "",
+            "OLD_COMMIT": paths.LAST_RELEASE,
             "VERSION": millrace("--version").stdout.split()[1],
             "STATE": self.state,
             "NODES": len(NODE_ADDRESSES),

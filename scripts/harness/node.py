@@ -157,8 +157,8 @@ class Node(CheckedProcess):
         paths_in_use = [*str(log_dirs).split(","), self.settings.get("metadata.log.dir")]
         directories = [Path(str(path)) for path in paths_in_use if path]
         used = [path for path in directories if any(os.path.exists(path / file) for file in FILES_OF_USED_DIRECTORY)]
-        # The earlier releases format themselves.
-        if used == directories or self.binary.is_relative_to(paths.OLD_RELEASE.parent):
+        # The last release formats itself.
+        if used == directories or self.binary == paths.OLD_RELEASE:
             return
         command = [*self._storage_tool(), "format", "--ignore-formatted", "-c", self.write_settings()]
         if not used and not self.settings.get("cluster.id"):

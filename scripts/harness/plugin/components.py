@@ -1,6 +1,6 @@
 """The marker `needs`: a test's components are installed before it starts.
 
-Such a test is `long`, so that scripts/test installs only what the other tests use."""
+Such a test is `long`, so that scripts/test installs little, unless they take only seconds."""
 
 import functools
 import subprocess
@@ -10,9 +10,11 @@ import pytest
 import paths
 from skips import SKIPPED_STATUS
 
+QUICKLY_INSTALLED = {"kerberos"}
+
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    if item.get_closest_marker("needs"):
+    if any(not QUICKLY_INSTALLED.issuperset(marker.args) for marker in item.iter_markers("needs")):
         item.add_marker("long")
 
 

@@ -36,7 +36,7 @@ class IsolatedTest(pytest.Item):
 def pytest_configure(config: pytest.Config) -> None:
     if test := os.environ.get(TEST_VARIABLE):
         config.args = [test]
-        config.option.passed = config.option.cpu_times = config.option.release_plan = None
+        config.option.passed = config.option.cpu_times = None
 
 
 @pytest.hookimpl(trylast=True)

@@ -73,6 +73,7 @@ def test_a_broker_authorizes_like_kafka(matrix_pair, case):
     assert_no_differences(matrix_pair)
 
 
+@pytest.mark.long
 def test_a_controller_authorizes_direct_clients_like_kafka(matrix_pair):
     """With the requests that brokers forward, in the newest version."""
     matrix_pair.turn_to("CONTROLLER")
@@ -92,6 +93,7 @@ def test_a_controller_authorizes_nodes_like_kafka(matrix_pair, case):
     assert_no_differences(matrix_pair)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "compare",
     [

@@ -39,5 +39,6 @@ def test_a_client_works_with_every_kind_of_security(script):
     script("test-clients", "millrace", "franz-go", "franz-go-groups", "--security", "all")
 
 
+@pytest.mark.long
 def test_a_new_node_responds_soon(script):
     script("first-answer")

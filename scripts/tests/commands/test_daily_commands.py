@@ -76,6 +76,7 @@ def test_a_partition_without_a_commit_lags_by_all_of_its_records(cluster, protoc
     assert shell.rows("group list 'other.*'") == []
 
 
+@pytest.mark.long
 def test_deleted_and_offline_records_are_not_counted_silently(cluster):
     shell = start(cluster, 3)
     fill(shell, "orders", [100, 100, 100])
@@ -218,6 +219,7 @@ def test_a_quota_for_a_principal_instead_of_a_user_is_refused(cluster):
     assert shell.rows("quota list") == []
 
 
+@pytest.mark.long
 def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_hangs(cluster):
     fill(start(cluster, 3), "orders", [1, 1, 1])
     hung = cluster.node(3)
@@ -228,6 +230,7 @@ def test_the_other_partitions_are_described_while_the_first_bootstrap_broker_han
             assert sum(row.get("end") == 1 or "value" in row for row in rows) == 2
 
 
+@pytest.mark.long
 def test_sizes_do_not_wait_for_a_hung_broker(cluster):
     cluster.start(3, settings={"broker.session.timeout.ms": 120_000})  # it is not fenced meanwhile
     shell = CommandLine(cluster.directory, f"-b {cluster.node(1).address}")

@@ -30,9 +30,8 @@ def figures(result):
 
 
 # A busy machine may not reach the limits, so only the long run has a close lower bound.
-@pytest.mark.parametrize(
-    ("seconds", "share_min"), [(1, 0.1), pytest.param(3, 0.8, marks=[pytest.mark.long, pytest.mark.alone])]
-)
+@pytest.mark.long
+@pytest.mark.parametrize(("seconds", "share_min"), [(1, 0.1), pytest.param(3, 0.8, marks=[pytest.mark.alone])])
 def test_the_limits_of_a_disk_are_found(cluster, seconds, share_min):
     node = cluster.add(limits=Limits(disk=Disk(BYTES_PER_SECOND, IOPS, size=GIB)))
     result = run(check_disk(node, "--file-mib", "16", "--seconds", str(seconds), "--json"))

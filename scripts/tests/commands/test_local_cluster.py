@@ -54,6 +54,7 @@ def remove_and_add_controllers(shell, nodes):
     wait_for_state([leader], "observer")
 
 
+@pytest.mark.long
 def test_each_node_has_a_console_and_a_log_and_controllers_are_removed_and_added(banner, directory):
     logs = dict(re.findall(r"node \d +console http://(\S+) +log (\S+)", banner))
     assert len(logs) == 3, banner

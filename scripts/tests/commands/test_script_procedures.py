@@ -150,6 +150,7 @@ def check_scripts_beside_offline_partition(scripts):
     assert scripts.run("console-share-consumer --topic ledger --group audit --max-messages 2") == "first\nsecond\n"
 
 
+@pytest.mark.long
 def test_share_consumers_outlast_a_broker_and_scripts_an_offline_partition(cluster, scripts):
     with cluster.node(2).connect() as connection:
         assert connection.produce("ledger", 1, record_batch([b"first", b"second"]))["error_code"] == 0
@@ -179,6 +180,7 @@ def test_share_consumers_outlast_a_broker_and_scripts_an_offline_partition(clust
     check_scripts_beside_offline_partition(scripts)
 
 
+@pytest.mark.long
 def test_the_disk_of_a_controller_is_replaced(cluster, scripts):
     first, second, node = cluster.nodes
     node.kill()

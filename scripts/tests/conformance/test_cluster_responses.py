@@ -4,6 +4,8 @@ import collections
 import random
 import uuid
 
+import pytest
+
 import paths
 from compare import Known, differences
 from harness import KafkaNode
@@ -86,6 +88,7 @@ class Comparison:
                 judge.ask(api, version, maker.request(version, odd_share=0) | NO_RACK.get(api, {}))
 
 
+@pytest.mark.long
 def test_error_responses_equal_kafkas(cluster, new_cluster):
     kafka = new_cluster(node_type=KafkaNode)
     for each in (kafka, cluster):

@@ -119,7 +119,7 @@ def served_calls(node):
 
 
 def lists():
-    calls = "about login history brokers topics groups acls quotas log-dirs health shards load".split()
+    calls = "about login history topics groups acls quotas log-dirs health shards load".split()
     calls += [{"consumers": None}, {"sizes": None}, {"configs": ["broker", "1"]}]
     return [*map(Request, sorted(served_paths())), *map(api, calls)]
 

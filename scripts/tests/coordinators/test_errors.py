@@ -3,6 +3,8 @@
 import contextlib
 import shutil
 
+import pytest
+
 import error_lines
 from harness import Background, error_codes
 from harness.admin import call_until_accepted
@@ -41,6 +43,7 @@ def begin_transaction(cluster, coordinator):
     return requests
 
 
+@pytest.mark.long
 def test_coordinators_move_between_brokers(cluster):
     coordinator, other = start_brokers(cluster, 2)
     requests = begin_transaction(cluster, coordinator)

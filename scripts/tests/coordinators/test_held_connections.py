@@ -13,6 +13,7 @@ def metadata(topic):
     return {"topics": [{"name": topic}], "allow_auto_topic_creation": True}
 
 
+@pytest.mark.long
 def test_requests_that_need_a_missing_topic_get_responses_without_a_controller(cluster):
     controller, broker = cluster.add(CONTROLLER), cluster.add(BROKER)
     cluster.start(settings={"broker.session.timeout.ms": HOUR_MS})

@@ -4,6 +4,8 @@ import contextlib
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import Admin, kcat, produce_request, record_batch, wait_until
 from harness.admin import GROUP, TRANSACTION, call_until_accepted
 from harness.cluster import INTERNAL_TOPICS
@@ -69,6 +71,7 @@ class TransactionalProducer:
         return producer | {"committed": committed}
 
 
+@pytest.mark.long
 def test_a_stale_marker_does_not_end_the_next_transaction(cluster):
     """A broker hangs with an abort marker in flight, and a write of the coordinator times out."""
     coordinator, hanging, successor = start_brokers(cluster, 3)
@@ -95,6 +98,7 @@ def test_a_stale_marker_does_not_end_the_next_transaction(cluster):
     assert kcat.consume(successor, "t") == ["committed"]
 
 
+@pytest.mark.long
 def test_a_stalled_write_and_marker_are_reported_and_complete_without_a_client(cluster):
     coordinator, follower, stopped = start_brokers(cluster, 3, KEEP_IN_ISR)
     cluster.admin.create_topic("__transaction_state", assignment=[[1, 2]], configs=COMPACTED)
@@ -122,6 +126,7 @@ def test_a_stalled_write_and_marker_are_reported_and_complete_without_a_client(c
     assert not coordinator.log_lines("unloaded coordinator")
 
 
+@pytest.mark.long
 def test_a_write_that_times_out_leaves_nothing_that_its_group_waits_for(cluster):
     """Such as a change of share states, a pattern, or a member."""
     settings = KEEP_IN_ISR | ONE_PARTITION | {"group.share.initialize.retry.interval.ms": 600_000}
@@ -166,6 +171,7 @@ def test_a_write_that_times_out_leaves_nothing_that_its_group_waits_for(cluster)
     wait_until(is_assigned, "the share group's partition is assigned")
 
 
+@pytest.mark.long
 def test_no_internal_topic_is_created_while_one_of_three_brokers_is_up(cluster):
     spawn_controller(cluster)
     min_isrs = ["transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"]

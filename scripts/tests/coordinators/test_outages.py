@@ -68,6 +68,7 @@ def test_a_share_fetch_skips_partitions_whose_state_is_offline(cluster, shards):
         session.wait_for(set(PARTITIONS))
 
 
+@pytest.mark.long
 def test_groups_and_transactions_are_described_below_min_isr(cluster, shards):
     coordinator, follower = cluster.add(), cluster.add(BROKER)
     cluster.start(shards=shards)

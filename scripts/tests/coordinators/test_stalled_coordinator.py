@@ -2,12 +2,15 @@
 
 import select
 
+import pytest
+
 from harness import BROKER, error_codes, wait_until
 
 COORDINATOR_NOT_AVAILABLE = 15
 FOREVER_MS = 600_000
 
 
+@pytest.mark.long
 def test_offsets_that_are_requested_during_a_stall_are_not_returned_after_it(cluster):
     coordinator, follower = cluster.add(), cluster.add(BROKER)
     cluster.start(settings={"broker.session.timeout.ms": FOREVER_MS, "replica.lag.time.max.ms": FOREVER_MS})

@@ -89,6 +89,7 @@ def requests(node, api):
     return node.metric("kafka_network_requestmetrics_requests_total", request=api)
 
 
+@pytest.mark.long
 def test_verifications_and_markers_share_requests(cluster):
     coordinator, follower, leader = start(cluster, 3, [[1, 2]])
     cluster.admin.create_topic("t", assignment=[[3]])
@@ -101,6 +102,7 @@ def test_verifications_and_markers_share_requests(cluster):
     assert requests(leader, "WriteTxnMarkers") <= TRANSACTIONS // 2
 
 
+@pytest.mark.long
 def test_markers_complete_beside_one_that_cannot_commit(cluster):
     coordinator, follower, _, hanging = start(cluster, 4, [[1, 2]])
     cluster.admin.create_topic("healthy", assignment=[[3]])
@@ -114,6 +116,7 @@ def test_markers_complete_beside_one_that_cannot_commit(cluster):
     wait_for_commits(coordinator, stuck)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_connected", [False, True])
 def test_markers_go_to_a_new_leader_beside_one_whose_partition_has_none(cluster, is_connected):
     coordinator, follower, hanging, _ = start(cluster, 4, [[1, 2]])
@@ -164,6 +167,7 @@ def proxy():
         server.shutdown()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("staying_replicas", [[3], [3, 4]], ids=["one_replica", "two_replicas"])
 def test_a_delayed_marker_does_not_end_the_next_transaction(cluster, proxy, staying_replicas):
     """The partition moves away and back while the request is delayed. Another transaction's partition stays."""
@@ -208,6 +212,7 @@ def test_a_delayed_marker_does_not_end_the_next_transaction(cluster, proxy, stay
     assert {aborted["first_offset"] for aborted in fetched["aborted_transactions"]} == written
 
 
+@pytest.mark.long
 def test_partitions_are_added_beside_a_coordinator_that_cannot_commit(cluster):
     coordinator, hanging, leader = start(cluster, 3, [[1, 3], [1, 2]])
     cluster.admin.create_topic("t", assignment=[[3]])

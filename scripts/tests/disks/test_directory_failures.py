@@ -4,6 +4,8 @@ import contextlib
 import shutil
 import time
 
+import pytest
+
 import error_lines
 from harness import BROKER, KIB, MIB, Node, VerifiedLoad, error_codes, kcat, lifecycle, wait_until
 from harness.lockstep_writer import Writer
@@ -43,6 +45,7 @@ def wait_for_failover(cluster, is_on_disk):
     wait_until(lambda: of_partitions(cluster, "leader_id") == leaders, "the disk's leaders move, and no others")
 
 
+@pytest.mark.long
 def test_a_disk_fails_under_load_stays_away_is_repaired_and_is_replaced(cluster, disk):
     admin = cluster.admin
     first, node = cluster.add(), cluster.add(BROKER)
@@ -90,6 +93,7 @@ def test_a_disk_fails_under_load_stays_away_is_repaired_and_is_replaced(cluster,
     assert admin.start_offsets("t") == dict.fromkeys(range(PARTITIONS), 0)
 
 
+@pytest.mark.long
 def test_a_frozen_disk_goes_offline_and_the_other_continues(cluster, disk):
     cluster.expect_errors(*error_lines.HUNG_DISK)
     cluster.add(node_type=Node)
@@ -105,6 +109,7 @@ def test_a_frozen_disk_goes_offline_and_the_other_continues(cluster, disk):
             assert len(node.log_lines(ADVICE)) == 1
 
 
+@pytest.mark.long
 def test_a_frozen_disk_with_the_only_replicas_stays_online(cluster, disk):
     timeout_ms = 1000
     cluster.expect_errors("log directory hangs")
@@ -142,6 +147,7 @@ def test_a_round_of_compaction_in_a_directory_that_goes_offline_frees_the_cleane
         wait_until(lambda: table.write() and node.log_lines("compacted partition=table"), "another log is compacted")
 
 
+@pytest.mark.long
 def test_a_move_whose_last_step_hangs_releases_the_appends_of_its_shard(cluster, disk):
     cluster.expect_errors(*error_lines.HUNG_DISK)
     controller = cluster.add(node_type=Node)

@@ -18,6 +18,7 @@ LONG = pytest.mark.long
 UNCLEANABLE = "kafka_log_logcleanermanager_uncleanable_partitions_count"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "remedy", ["retention", pytest.param("records", marks=LONG), pytest.param("topic", marks=LONG)]
 )
@@ -48,6 +49,7 @@ def test_followers_stop_at_the_reserve_and_free_their_active_segments(cluster, r
     admin.wait_for_isr("t", {1, 2, 3})
 
 
+@pytest.mark.long
 def test_a_complete_replica_on_a_full_disk_is_preferred_to_an_unclean_election(cluster):
     empty, full, leader = cluster.add(), cluster.add(BROKER, limits=small_disk()), cluster.add(BROKER)
     cluster.expect_errors(*error_lines.FULL_DISK)
@@ -111,6 +113,7 @@ def test_a_full_disk_that_cannot_overwrite_in_place_loses_nothing_and_recovers(c
     writer.verify()
 
 
+@pytest.mark.long
 def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(cluster):
     leader, _, full = start(cluster, 3)
     cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=MIN_ISR_2)
@@ -163,6 +166,7 @@ def test_the_deletion_of_its_replaced_segments_does_not_repeat_a_round_that_does
     assert len(node.log_lines("compaction failed")) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("left_bytes", [0, pytest.param(RESERVE // 4, marks=LONG)])
 def test_compaction_resumes_after_another_process_has_filled_the_disk_during_a_round(cluster, left_bytes):
     node = start_with_distinct_keys(cluster)

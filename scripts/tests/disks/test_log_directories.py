@@ -63,6 +63,7 @@ def cancel_a_throttled_move(cluster, node, source, target):
     cluster.admin.alter_broker(RATE, None)
 
 
+@pytest.mark.long
 def test_moves_are_cancelled_and_completed_beside_a_producer_that_never_retries(cluster, node, log_dirs, kafka_tools):
     history, plan = 5000, cluster.directory / "plan.json"
     kafka_tools.bootstrap = cluster.bootstrap
@@ -116,6 +117,7 @@ def test_a_queued_move_ends_when_its_topic_is_deleted(cluster, log_dirs):
     assert running.exists()
 
 
+@pytest.mark.long
 def test_kills_during_moves_lose_no_record_and_leave_one_log(cluster, node, log_dirs):
     history, chance = 600, random.Random(1)
     cluster.admin.create_topic("t", configs=SEGMENTS)

@@ -14,6 +14,7 @@ def quorum_epochs(nodes: list[Node]) -> list[float]:
     return [node.metric("kafka_server_raftmetrics_current_epoch") for node in nodes]
 
 
+@pytest.mark.long
 def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -> None:
     limit = 5_000_000
     [node] = cluster.start(shards=4, limits=Limits(disk=Disk(bytes_per_second=limit)))

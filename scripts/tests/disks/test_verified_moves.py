@@ -76,6 +76,7 @@ def test_a_corrupt_copy_does_not_replace_its_source(cluster, shards):
     assert (target / FIRST_SEGMENT).read_bytes() == original
 
 
+@pytest.mark.long
 def test_a_corrupt_replica_moves_when_it_has_been_repaired(cluster, shards):
     cluster.expect_errors(*error_lines.CORRUPT_REPLICA)
     node, peer = cluster.add(), cluster.add(BROKER)

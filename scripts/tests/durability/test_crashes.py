@@ -10,6 +10,7 @@ def test_kills(script):
     script("test-crash", "--rounds", 12)
 
 
+@pytest.mark.long
 def test_kills_on_epoll(script):
     script("test-crash", "--rounds", 6, epoll=True, environment=RANDOM_WRITES)
 

@@ -82,6 +82,7 @@ def crash_last_replica(cluster: Cluster) -> list[Node]:
     return [leader, shorter, longer]
 
 
+@pytest.mark.long
 def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     leader, shorter, longer = crash_last_replica(cluster)
     leader.stop()
@@ -135,6 +136,7 @@ def test_no_client_quota_applies_to_the_copy(cluster: Cluster) -> None:
     assert not any(node.log_lines("throttled a client") for node in followers)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("remedy", ["unclean-election", "reassignment"])
 def test_an_operator_ends_the_wait_for_a_lost_broker(cluster: Cluster, remedy: str) -> None:
     leader, shorter, _ = crash_last_replica(cluster)
@@ -147,6 +149,7 @@ def test_an_operator_ends_the_wait_for_a_lost_broker(cluster: Cluster, remedy: s
     wait_until(lambda: consume(leader) == VALUES[:6], "the records of the live replicas are served")
 
 
+@pytest.mark.long
 def test_a_crashed_leader_keeps_what_it_has_committed_of_an_earlier_epoch(cluster: Cluster) -> None:
     cluster.add()
     first, second, third = replicas = [cluster.add(BROKER) for _ in range(3)]
@@ -171,6 +174,7 @@ def test_a_crashed_leader_keeps_what_it_has_committed_of_an_earlier_epoch(cluste
     assert wait_until(lambda: consume(third), "the third replica leads again", retry_on=(OSError,)) == values
 
 
+@pytest.mark.long
 def test_crashes_of_single_brokers_lose_nothing(cluster: Cluster) -> None:
     nodes = cluster.start(3, shards=4)
     cluster.admin.create_topic("t", 6, configs=RELAXED | {"min.insync.replicas": 2})

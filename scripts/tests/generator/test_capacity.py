@@ -55,6 +55,7 @@ def test_a_load_that_cannot_be_prepared_runs_with_a_note(cluster):
     assert_all_received(report)
 
 
+@pytest.mark.long
 def test_prepared_batches_follow_a_leader_change(cluster):
     *_, killed = cluster.start(3)
     cluster.admin.create_topic("t", 4)
@@ -65,6 +66,7 @@ def test_prepared_batches_follow_a_leader_change(cluster):
         assert_all_received(json.loads(generator.communicate(timeout=5 * TIMEOUT)[0]))
 
 
+@pytest.mark.long
 def test_a_warm_up_that_ends_before_the_steady_state_is_noted(cluster):
     [node] = cluster.start()
     report = cluster.bench(*SHORT, "--until-steady", "1s", "--broker-pid", node.pid)
@@ -73,6 +75,7 @@ def test_a_warm_up_that_ends_before_the_steady_state_is_noted(cluster):
     assert 0 < report["utilization"]["broker_cpu"] <= 1
 
 
+@pytest.mark.long
 def test_the_measurement_begins_in_the_steady_state(cluster):
     cluster.start()
     report = cluster.bench(*SHORT, "--until-steady", "200s")

@@ -1,5 +1,6 @@
 """With a driver file, a workload runs as in the OpenMessaging Benchmark."""
 
+import pytest
 import yaml
 
 from harness import GIB, KIB
@@ -15,6 +16,7 @@ WORKLOAD = {
 DRIVER = {"replicationFactor": 1, "commonConfig": "default.api.timeout.ms=90000\nrequest.timeout.ms=90000"}
 
 
+@pytest.mark.long
 def test_a_group_commits_and_the_duration_begins_after_the_backlog(cluster, directory):
     cluster.start()
     workload, driver = directory / "workload.yaml", directory / "driver.yaml"

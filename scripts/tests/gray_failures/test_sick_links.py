@@ -26,6 +26,7 @@ def start(new_cluster, layout, shards):
     return sick
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize(
     ("layout", "shards"),
@@ -144,6 +145,7 @@ def test_an_unreachable_broker_that_the_isr_needs_follows_and_is_not_elected(clu
         stopped.start()
 
 
+@pytest.mark.long
 def test_leaders_keep_serving_without_a_quorum(cluster):
     sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER)
     sick.start(settings=SHORT_SESSION)
@@ -159,6 +161,7 @@ def test_leaders_keep_serving_without_a_quorum(cluster):
         sick.controller.start()
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize(
     ("layout", "shards"),
@@ -181,6 +184,7 @@ def test_a_leader_that_its_followers_cannot_reach_hands_over(new_cluster, layout
         sick.network.heal()
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize(
     ("layout", "shards"), [(Layout.VOTER, 4), long(Layout.ACTIVE_CONTROLLER, 1), long(Layout.KAFKA_CONTROLLER, 4)]

@@ -45,6 +45,7 @@ def wait_for_sick_broker_problem(sick):
     wait_until(is_reported, "health names the sick broker", backoff=0.5)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("layout", "shards", "file_system"),
     [
@@ -110,6 +111,7 @@ def test_a_broker_that_saturates_its_disk_to_catch_up_is_not_sick(new_cluster):
     assert not sick.node.log_lines("is sick")
 
 
+@pytest.mark.long
 def test_no_replica_goes_on_standby_if_all_disks_are_slow_or_the_setting_is_off(new_cluster):
     sick = start(new_cluster, Layout.SEPARATE_CONTROLLER, settings={})
     admin = sick.cluster.admin
@@ -133,6 +135,7 @@ def test_no_replica_goes_on_standby_if_all_disks_are_slow_or_the_setting_is_off(
         sick.node.volume.set_limits(FAST)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("layout", "shards", "file_system"),
     [
@@ -154,6 +157,7 @@ def test_a_hung_disk_is_left_before_its_timeouts(new_cluster, layout, shards, fi
         sick.wait_for_log_line(f"{SLOW_DISK_LINE}|is blocked")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("layout", "shards", "blocked"),
     [
@@ -188,6 +192,7 @@ def test_a_controller_with_a_blocked_shard_resigns_rarely_if_the_quorum_needs_it
     sick.node.wait_until_ready()
 
 
+@pytest.mark.long
 def test_one_hung_disk_of_two_stops_no_partition(cluster):
     """On ext4, a write updates the time of its file, and waits if the commit of the previous update hangs.
 
@@ -213,6 +218,7 @@ def test_one_hung_disk_of_two_stops_no_partition(cluster):
     sick.wait_until_back()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("layout", "shards"), [(Layout.VOTER, 4), long(Layout.ACTIVE_CONTROLLER, 1), long(Layout.KAFKA_CONTROLLER, 4)]
 )

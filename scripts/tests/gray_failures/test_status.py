@@ -1,5 +1,7 @@
 """`cluster status` names faults that leave every node running, and allows the stop that ends such an outage."""
 
+import pytest
+
 import error_lines
 from harness import BROKER, CONTROLLER, KIB, MIB, error_codes, kcat, record_batch, small_disks, wait_until
 from harness.connection import HOST
@@ -23,6 +25,7 @@ def wait_for_message(cluster, problem):
     return found[problem]
 
 
+@pytest.mark.long
 def test_a_remote_tier_that_fails_is_named_until_it_is_back(cluster):
     cluster.expect_errors(*error_lines.FAILED_REMOTE_READ, *error_lines.LOST_REMOTE_OBJECT)
     bucket, hidden = cluster.directory / "bucket", cluster.directory / "hidden"
@@ -71,6 +74,7 @@ def test_a_log_that_cannot_be_compacted_is_named_until_it_can(cluster):
     wait_for_status(cluster)
 
 
+@pytest.mark.long
 def test_the_quorum_is_not_blamed_for_a_broker_that_is_cut_off(cluster):
     """The command asks the broker with the highest id first. That one knows only the address of the proxy."""
     port = cluster.reserve_port()
@@ -89,6 +93,7 @@ def test_the_quorum_is_not_blamed_for_a_broker_that_is_cut_off(cluster):
     cut_off.kill()
 
 
+@pytest.mark.long
 def test_a_leader_that_its_followers_cannot_reach_may_be_stopped(cluster):
     cluster.add(CONTROLLER, node_id=CONTROLLER_ID)
     brokers = [cluster.add(BROKER, node_id=node_id) for node_id in (1, 2, 3)]

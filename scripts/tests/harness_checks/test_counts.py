@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import os
+from pathlib import Path
 
 import pytest
 
@@ -76,8 +77,8 @@ def test_an_invalid_baseline_is_rejected(directory, figures):
 @pytest.fixture
 def broker_with_symbols(monkeypatch):
     """The packaged broker is stripped, so the release check counts the build from which it was made."""
-    if "TEST_PACKAGES" in os.environ:
-        monkeypatch.setattr(paths, "MILLRACE", paths.ROOT / "target/release/millrace")
+    if installed := os.environ.get("TEST_INSTALLED"):
+        monkeypatch.setattr(paths, "MILLRACE", Path(installed) / "millrace")
 
 
 @pytest.mark.long

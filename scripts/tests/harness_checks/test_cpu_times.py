@@ -1,5 +1,7 @@
 """The CPU time of each test is recorded."""
 
+import pytest
+
 from tests.harness_checks.inner_run import run_tests
 
 SOURCE = """
@@ -18,6 +20,7 @@ SOURCE = """
 """
 
 
+@pytest.mark.long
 def test_a_child_is_charged_to_the_test_during_which_it_works(directory):
     run_tests(directory, SOURCE, f"--cpu-times={directory}/times")
     rows = [line.split("\t") for line in (directory / "times").read_text().splitlines()]

@@ -6,6 +6,7 @@ from harness import VerifiedLoad, record_batch
 from harness.transactional_load import LongTransactions, TransactionalLoad
 
 
+@pytest.mark.long
 def test_a_restart_loses_nothing(cluster):
     (node,) = cluster.start()
     for topic in ("events", "short", "long"):

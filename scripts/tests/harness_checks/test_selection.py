@@ -5,20 +5,19 @@ import re
 
 import pytest
 
-from harness.plugin.selection import SHARES
 from tests.harness_checks.inner_run import run_tests
 
-SETS = f"""
+SETS = """
     import pytest
 
     def test_default(): pass
 
     @pytest.mark.long
-    @pytest.mark.parametrize("number", range({SHARES + 2}))
-    def test_long(number): pass
+    def test_long(): pass
 
-    @pytest.mark.release
-    def test_release(): pass
+    @pytest.mark.long
+    @pytest.mark.on_demand
+    def test_on_demand(): pass
 """
 
 
@@ -27,20 +26,21 @@ def passed(result):
 
 
 @pytest.mark.parametrize(
-    ("options", "long"),
-    [([], []), (["--share", 1], [1, SHARES + 1]), (["--share", 3 * SHARES - 1], [SHARES - 1])],
+    ("options", "names"),
+    [([], "default"), (["--long"], "default long"), (["--on-demand"], "default long on_demand")],
+    ids=["default", "long", "on-demand"],
 )
-def test_a_share_adds_every_nth_long_test(directory, options, long):
-    expected = ["test_default", *(f"test_long[{number}]" for number in long)]
-    assert passed(run_tests(directory, SETS, "-v", *options)) == expected
+def test_an_option_adds_its_tests(directory, options, names):
+    assert passed(run_tests(directory, SETS, "-v", *options)) == [f"test_{name}" for name in names.split()]
 
 
-def test_long_runs_every_test(directory):
-    assert len(passed(run_tests(directory, SETS, "-v", "--long"))) == SHARES + 4
+def test_a_test_that_needs_a_large_component_is_long(directory):
+    source = SETS + "\n    @pytest.mark.needs('kubernetes')\n    def test_chart(): pass"
+    assert passed(run_tests(directory, source, "-v")) == ["test_default"]
 
 
 def test_any_case_runs_by_its_name(directory):
-    assert passed(run_tests(directory, SETS, "-v", test="::test_long[7]")) == ["test_long[7]"]
+    assert passed(run_tests(directory, SETS, "-v", test="::test_on_demand")) == ["test_on_demand"]
 
 
 def test_an_early_test_is_first_and_the_others_keep_their_order(directory):
@@ -56,6 +56,7 @@ def test_an_early_test_is_first_and_the_others_keep_their_order(directory):
     assert passed(run_tests(directory, source, "-v")) == ["test_c", "test_b", "test_a"]
 
 
+@pytest.mark.long
 def test_a_continued_run_repeats_all_that_has_not_passed(directory):
     source = """
         import pytest

@@ -249,7 +249,8 @@ def log_tool(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run([paths.MILLRACE, "log", *map(str, arguments)], capture_output=True, text=True)
 
 
-@pytest.mark.parametrize("role", ["leader", pytest.param("follower", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("role", ["leader", "follower"])
 @pytest.mark.parametrize(("faults", "shards"), MATRIX)
 def test_three_replicas_serve_the_committed_records_and_end_equal(cluster, faults, shards, role):
     logs = Logs(cluster, faults, shards, replicas=3)
@@ -355,7 +356,8 @@ def test_a_repair_makes_the_only_replica_readable(cluster):
     assert verified.returncode == 0, verified
 
 
-@pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("shards", [4, 1])
 def test_a_log_below_its_checkpoint_does_not_lead(cluster, shards):
     logs = Logs(cluster, {PLAIN: [Fault("directory", OLDER)]}, shards, replicas=2)
     logs.stop_as_last_leader()

@@ -4,6 +4,8 @@ import resource
 import shutil
 import time
 
+import pytest
+
 import error_lines
 from harness import MIB, Admin, VerifiedLoad, http_client, kcat, millrace, wait_until
 from harness.admin import PREFERRED, UNCLEAN
@@ -136,6 +138,7 @@ def test_a_leader_without_its_log_yields_to_the_complete_replica(cluster):
     stop_and_compare([one, two], "t-0")
 
 
+@pytest.mark.long
 def test_the_scrubber_finds_a_corrupt_leader(cluster):
     one, _, _ = brokers = start_with_records(cluster, 3, LARGE, SCRUB_OFTEN)
     with VerifiedLoad(cluster, "t", record_bytes=10) as load:
@@ -147,6 +150,7 @@ def test_the_scrubber_finds_a_corrupt_leader(cluster):
     stop_and_compare(brokers, "t-0")
 
 
+@pytest.mark.long
 def test_one_scrub_finds_a_corrupt_segment_during_the_repair_of_another(cluster):
     _, two = brokers = start_with_records(cluster, 2, LARGE, NO_SCRUBBER)
     corrupt_first_segment(two)
@@ -158,6 +162,7 @@ def test_one_scrub_finds_a_corrupt_segment_during_the_repair_of_another(cluster)
     stop_and_compare(brokers, "t-0")
 
 
+@pytest.mark.long
 def test_a_new_follower_finds_a_corrupt_leader(cluster):
     """Without the scrubber, only the follower's checksums show the corruption."""
     one, _, _ = brokers = start_brokers(cluster, 3, NO_SCRUBBER)
@@ -185,6 +190,7 @@ def test_a_large_batch_is_not_corruption(cluster):
     assert not one.log_lines(f"{CANNOT_SERVE}|corrupt segment")
 
 
+@pytest.mark.long
 def test_a_corrupt_follower_stays_while_the_minimum_isr_needs_it(cluster):
     """It remembers the corruption across a restart."""
     one, two, three = start_with_records(cluster, 3, LARGE, SCRUB_OFTEN)
@@ -221,6 +227,7 @@ def start_with_corrupt_replicas(cluster):
     return next(node for node in brokers if node is not follower), follower
 
 
+@pytest.mark.long
 def test_two_corrupt_replicas_repair_each_other(cluster):
     """The copy stops at the leader's corrupt batch, and the former copy returns."""
     leader, follower = start_with_corrupt_replicas(cluster)
@@ -231,6 +238,7 @@ def test_two_corrupt_replicas_repair_each_other(cluster):
     assert kcat.consume(leader, "t") == [*LARGE, "last"]
 
 
+@pytest.mark.long
 def test_a_replica_that_was_set_aside_returns_when_the_leader_is_lost(cluster):
     """It wins an unclean election."""
     leader, follower = start_with_corrupt_replicas(cluster)
@@ -246,6 +254,7 @@ def test_a_replica_that_was_set_aside_returns_when_the_leader_is_lost(cluster):
     wait_until(lambda: end_of_first_epoch() > len(LARGE), "it has all offsets")
 
 
+@pytest.mark.long
 def test_the_last_copy_stays_aside_when_an_empty_replica_wins_an_unclean_election(cluster):
     """The corrupt leader is lost and replaced."""
     leader, follower = start_with_corrupt_replicas(cluster)
@@ -259,6 +268,7 @@ def test_the_last_copy_stays_aside_when_an_empty_replica_wins_an_unclean_electio
     assert any(LARGE[-1].encode() in segment.read_bytes() for segment in follower.data.glob("t-0.*-aside/*.log"))
 
 
+@pytest.mark.long
 def test_an_incomplete_replica_is_replicated_again_and_leads_only_after_an_unclean_election(cluster):
     one, two = brokers = start_with_records(cluster, 2, SMALL)
     stop(one)
@@ -303,6 +313,7 @@ def test_repaired_replicas_are_replicated_again(cluster):
     stop_and_compare([repaired, healthy], "corrupt-0", "lost-0")
 
 
+@pytest.mark.long
 def test_a_broker_whose_only_disk_failed_keeps_its_replica_after_a_restart(cluster):
     cluster.expect_errors(*error_lines.FAILED_DISK)
     spawn_controller(cluster)
@@ -327,6 +338,7 @@ def test_a_broker_whose_only_disk_failed_keeps_its_replica_after_a_restart(clust
     stop_and_compare(brokers, "t-0")
 
 
+@pytest.mark.long
 def test_a_broker_with_a_full_disk_hands_over_leadership_and_leaves_the_isr_at_the_next_write(cluster):
     cluster.expect_errors(*error_lines.FULL_DISK)
     spawn_controller(cluster)

@@ -135,6 +135,7 @@ def test_a_follower_without_a_high_watermark_returns_the_batch_that_its_leader_h
     wait_until(lambda: first.read_bytes() == original, "the first segment is intact")
 
 
+@pytest.mark.long
 def test_a_leader_keeps_its_role_and_its_log_while_its_follower_is_silent(cluster, shards):
     leader, follower = start(cluster, shards, UNCLEAN)
     original, epoch = segments(leader)[0].read_bytes(), leader_epoch(cluster)
@@ -161,7 +162,8 @@ def test_no_replica_is_set_aside_behind_a_silent_leader(cluster, shards):
         wait_until(lambda: read_end(corrupt) == RECORDS, "it serves all records")
 
 
-@pytest.mark.parametrize("restarts", [True, pytest.param(False, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("restarts", [True, False])
 def test_the_former_copy_returns_if_the_leader_dies_during_the_copy(cluster, shards, restarts):
     corrupt, other = start(cluster, shards, UNCLEAN | THROTTLED)
     cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
@@ -212,6 +214,7 @@ def test_the_current_former_copy_returns_although_an_older_one_is_longer(cluster
     assert len(files_with(b"uncommitted")) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("by_hand", [False, True])
 def test_a_directory_that_is_put_back_has_the_records_that_only_the_journal_had(cluster, shards, by_hand):
     """Its leader epoch checkpoint lacks their epoch, which the new copy reaches."""
@@ -247,6 +250,7 @@ def test_a_directory_that_is_put_back_has_the_records_that_only_the_journal_had(
     assert cluster.admin.end_offsets("t") == {0: 2 * RECORDS + 1}
 
 
+@pytest.mark.long
 def test_unfinished_copies_do_not_pile_up(cluster, shards):
     corrupt, other = start(cluster, shards, THROTTLED)
     start_slow_copy(cluster, corrupt)
@@ -261,6 +265,7 @@ def test_unfinished_copies_do_not_pile_up(cluster, shards):
     wait_until(lambda: len(list(corrupt.data.glob("t-0.*-aside"))) == 2, "the former copy and one other are kept")
 
 
+@pytest.mark.long
 def test_an_emptied_directory_is_not_put_back(cluster, shards):
     corrupt, other = start(cluster, shards, UNCLEAN | THROTTLED)
     start_slow_copy(cluster, corrupt)
@@ -271,6 +276,7 @@ def test_an_emptied_directory_is_not_put_back(cluster, shards):
     assert not corrupt.log_lines(PUT_BACK)
 
 
+@pytest.mark.long
 def test_no_copy_starts_that_does_not_fit(cluster, shards):
     node, _ = start(cluster, shards, disk=Disk(size=512 * MIB), records=10 * RECORDS)
     cluster.admin.create_topic("other", assignment=[[2]])
@@ -390,6 +396,7 @@ def test_the_former_copy_returns_if_the_leader_cannot_read_the_next_batch(cluste
     wait_until(lambda: read_end(leader) == read_end(follower) == RECORDS + 1, "both have all records")
 
 
+@pytest.mark.long
 def test_a_segment_that_cannot_be_replaced_affects_no_other_and_is_forgotten_when_deleted(cluster, shards):
     node, _ = start(cluster, shards, disk=Disk(size=512 * MIB), records=10 * RECORDS)
     marker, third = node.data / "t-0" / "corrupt-replica", segments(node)[2]
@@ -454,6 +461,7 @@ def test_the_move_of_a_replica_that_is_being_copied_delays_no_other_move(cluster
     assert not (target / "t-0").exists()
 
 
+@pytest.mark.long
 def test_a_copy_that_stops_above_the_high_watermark_is_given_up(cluster: Cluster, shards: int) -> None:
     """Below `min.insync.replicas`, the high watermark of the leader stays before its corrupt batch."""
     leader, follower = start(cluster, shards, {"min.insync.replicas": 2})

@@ -55,6 +55,7 @@ def assert_leads_only_as_the_last(cluster: Cluster, corrupt: Node, intact: Node)
     writer.verify()
 
 
+@pytest.mark.long
 def test_neither_preferred_elections_nor_maintenance_choose_it(cluster, shards):
     cluster.add(CONTROLLER)
     corrupt, intact = start(cluster, shards)
@@ -66,6 +67,7 @@ def test_neither_preferred_elections_nor_maintenance_choose_it(cluster, shards):
     cluster.admin.wait_for_isr("t", {corrupt.id, intact.id}, corrupt.id)
 
 
+@pytest.mark.long
 def test_the_status_reports_the_corruption_and_no_outage(cluster, shards):
     cluster.add(CONTROLLER)
     corrupt, intact = start(cluster, shards)

@@ -79,7 +79,8 @@ def start_until_error(node: Node, file: str) -> None:
     node.stop()
 
 
-@pytest.mark.parametrize("lost", [[SNAPSHOTS], pytest.param([SNAPSHOTS, EPOCHS], marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("lost", [[SNAPSHOTS], ([SNAPSHOTS, EPOCHS])])
 def test_a_replica_without_snapshots_is_replicated_again(cluster, lost):
     node, other = start(cluster, replicas=2)
     stop_and_delete(node, *lost)

@@ -5,6 +5,7 @@ import random
 import resource
 import shutil
 
+import pytest
 from confluent_kafka import KafkaError
 
 import error_lines
@@ -68,6 +69,7 @@ def batch_of_sealed_segment(node):
     return wait_until(lambda: sealed_batch(node.data / "t-0", random.Random(1)), "a segment is sealed")
 
 
+@pytest.mark.long
 def test_the_deleted_directory_of_a_running_follower_is_replicated_again(cluster):
     with under_load(cluster):
         follower = cluster.node(2)
@@ -79,6 +81,7 @@ def test_the_deleted_directory_of_a_running_follower_is_replicated_again(cluster
         wait_until(batch.is_intact, "the follower has replicated the partition again")
 
 
+@pytest.mark.long
 def test_a_corrupt_sealed_segment_of_a_leader_is_replicated_again(cluster):
     with under_load(cluster) as load:
         leader = cluster.node(1)
@@ -91,6 +94,7 @@ def test_a_corrupt_sealed_segment_of_a_leader_is_replicated_again(cluster):
         wait_until(batch.is_intact, "the former leader has replicated the batch again")
 
 
+@pytest.mark.long
 def test_others_take_over_from_a_leader_whose_disk_fails_and_it_returns_with_an_empty_one(cluster):
     with under_load(cluster) as load:
         leader, *others = cluster.brokers

@@ -117,7 +117,11 @@ PLANS = [
 
 @pytest.mark.isolated
 @pytest.mark.alone
-@pytest.mark.parametrize("plan", PLANS, ids=lambda plan: "-".join(map(name_of, plan.kinds)))
+@pytest.mark.parametrize(
+    "plan",
+    [pytest.param(plan, marks=[] if Kill in plan.kinds else pytest.mark.long) for plan in PLANS],
+    ids=lambda plan: "-".join(map(name_of, plan.kinds)),
+)
 def test_history_is_consistent(new_cluster, node_type, options, plan):
     if node_type.is_kafka:
         setup = plan.setup.for_kafka()

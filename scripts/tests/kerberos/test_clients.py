@@ -164,6 +164,7 @@ def test_a_client_is_allowed_and_denied_by_its_short_name(request, cluster, libr
     assert cluster.admin.end_offsets(topic) == {0: len(allowed)}, "a record was produced without an ACL"
 
 
+@pytest.mark.long
 def test_javas_producer_reauthenticates(cluster, java):
     cluster.admin.create_topic("lasting")
     count = 40 * SESSION_SECONDS  # a slow JVM needs seconds for its first record

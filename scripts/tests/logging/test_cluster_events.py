@@ -145,6 +145,7 @@ def test_the_kill_and_the_return_of_the_active_controller_are_logged(cluster):
             assert not returned.find(old), "the restarted node logs an old event"
 
 
+@pytest.mark.long
 def test_a_rolling_restart_is_logged_as_clean_shutdowns(cluster):
     with loaded_quorum(cluster) as wait_for_progress:
         nodes = cluster.nodes
@@ -192,6 +193,7 @@ def test_changes_of_topics_and_configs_are_logged_without_secrets(cluster):
         expect(logs, "topic deleted", topic="doomed", partition_count=5)
 
 
+@pytest.mark.long
 def test_the_retirement_of_a_node_is_logged(cluster):
     """It stops for good, with the only replica of a partition."""
     first, second, retired = start_quorum(cluster)

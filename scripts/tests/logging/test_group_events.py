@@ -41,6 +41,7 @@ def test_a_member_that_joins_and_leaves_is_logged(cluster, group_type):
         expect([log], "group is rebalancing", group=group_type, group_type=group_type, reason=reason, member=MEMBER)
 
 
+@pytest.mark.long
 def test_a_classic_member_that_misses_a_rebalance_is_logged(cluster):
     """The first member does not rejoin when a second one joins, which then leaves."""
     coordinator = cluster.admin.coordinator("slow")

@@ -12,6 +12,7 @@ REJECTED = "rejected a node of another cluster"
 REGISTRATION_TIMEOUT = "initial.broker.registration.timeout.ms"
 
 
+@pytest.mark.long
 def test_nodes_that_cannot_join_their_cluster_log_why_and_exit(cluster):
     """Node 2 has another cluster id, so neither voter finds a majority. Then a broker finds no controller."""
     first, other = cluster.add(), cluster.add(settings={"cluster.id": OTHER_CLUSTER_ID})

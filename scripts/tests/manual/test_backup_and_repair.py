@@ -58,6 +58,7 @@ def new_producer_id(node):
     return call_until_accepted(node, "InitProducerId", 1, request)["producer_id"]
 
 
+@pytest.mark.long
 def test_a_broker_is_restored(cluster, follow):
     restored, other = start_brokers(cluster, 2)
     admin = Admin([other])
@@ -76,6 +77,7 @@ def test_a_broker_is_restored(cluster, follow):
     assert kcat.consume(restored, "single") == numbers(10)
 
 
+@pytest.mark.long
 def test_a_controller_and_then_the_whole_cluster_are_restored(cluster, follow):
     """The backups are from different moments: node 3 has the newest."""
     nodes = first, second, newest = start_combined_nodes(cluster, dynamic_quorum=True)

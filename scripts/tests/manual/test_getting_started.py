@@ -81,6 +81,7 @@ def run_application(directory):
         return follow_section("Find a stuck group", directory)
 
 
+@pytest.mark.long
 def test_a_node_is_reached_from_another_machine_and_the_daily_tasks_work(start, directory):
     command, _, first_record = blocks("Start a node that others can reach", PAGE)
     start(*shlex.split(command))

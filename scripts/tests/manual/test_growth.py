@@ -125,7 +125,8 @@ def assert_serves_old_data(cluster):
         assert consumer.committed([TopicPartition("old", 0)], TIMEOUT)[0].offset == OLD_OFFSET
 
 
-@pytest.mark.parametrize("lost_ids", [[1], pytest.param(NODE_IDS, marks=pytest.mark.long)], ids=["first", "each"])
+@pytest.mark.long
+@pytest.mark.parametrize("lost_ids", [[1], NODE_IDS], ids=["first", "each"])
 def test_a_grown_cluster_survives_the_loss_of_a_node_and_its_disk(cluster, lost_ids):
     operator = Operator(cluster)
     start_standalone(cluster)

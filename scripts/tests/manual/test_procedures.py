@@ -32,6 +32,7 @@ def write_mirror_properties(directory, primary, standby, more=""):
     return file
 
 
+@pytest.mark.long
 def test_a_rolling_restart_reaches_every_node_or_fails(cluster):
     """`ssh` only reports the host here. test_gated_restarts.py restarts nodes behind the same check."""
     first, *_ = start_three_nodes(cluster)

@@ -68,6 +68,7 @@ def only(zone):
 EVEN = pytest.approx(dict.fromkeys(ZONES, 1 / 3), abs=TOLERANCE)
 
 
+@pytest.mark.long
 def test_each_byte_is_replicated_to_two_zones_and_consumed_in_the_consumers_zone(cluster, brokers):
     for zone in (None, *ZONES):
         settings = consumer_settings(zone) if zone else {}
@@ -91,6 +92,7 @@ def test_each_byte_is_replicated_to_two_zones_and_consumed_in_the_consumers_zone
     assert not any(by_zone(brokers, "reassignmentbytesout").values())
 
 
+@pytest.mark.long
 def test_the_load_continues_without_the_consumers_zone(cluster, brokers):
     lost = brokers[PRINTED_ZONE]
     config = cluster.client_config() | consumer_settings(PRINTED_ZONE)

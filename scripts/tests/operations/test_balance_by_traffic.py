@@ -96,6 +96,7 @@ def test_skewed_traffic_is_evened_out_under_load_and_a_second_run_moves_nothing(
     expect_throttles(cluster, {})
 
 
+@pytest.mark.long
 def test_only_leaders_move_if_that_suffices_and_nothing_in_an_idle_or_disturbed_cluster(cluster):
     cluster.start(3, shards=2, settings={"offsets.topic.num.partitions": 1})
     cluster.admin.create_topic("events", assignment=[[1, 2, 3]] * 6)

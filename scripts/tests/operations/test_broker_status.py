@@ -34,6 +34,7 @@ def nodes(cluster):
     return cluster.nodes
 
 
+@pytest.mark.long
 def test_a_partition_with_one_replica_is_an_obstacle_that_no_wait_removes(cluster, nodes):
     one, _, three = nodes
     assert wait_for_status(cluster, "--can-stop", 3).of("node") == [{"kind": "node", "id": 3, "can_stop": True}]
@@ -64,6 +65,7 @@ def expect_protection_of_the_rest(cluster):
     assert any(node.log_lines("voter does not fetch the metadata log") for node in (one, two))
 
 
+@pytest.mark.long
 def test_the_others_may_not_stop_until_a_killed_node_has_caught_up(cluster, nodes):
     one, _, three = nodes
     cluster.admin.create_topic("single", assignment=[[3]])
@@ -86,6 +88,7 @@ def test_the_others_may_not_stop_until_a_killed_node_has_caught_up(cluster, node
     three.wait_until_ready()
 
 
+@pytest.mark.long
 def test_a_check_survives_the_death_of_the_node_that_it_uses(cluster, nodes):
     """Of the nodes with the same metadata, a check uses the last."""
     three = nodes[2]
@@ -99,6 +102,7 @@ def test_a_check_survives_the_death_of_the_node_that_it_uses(cluster, nodes):
     wait_for_status(cluster)
 
 
+@pytest.mark.long
 def test_a_reassignment_is_healthy_and_reports_its_remaining_bytes(cluster, nodes):
     source, target, _ = nodes
     cluster.admin.create_topic("moved", assignment=[[source.id]])
@@ -115,6 +119,7 @@ def test_a_reassignment_is_healthy_and_reports_its_remaining_bytes(cluster, node
     assert probe(target, "/readyz").status == 200
 
 
+@pytest.mark.long
 def test_a_lost_quorum_is_reported_and_a_majority_is_ready_after_a_cold_start(cluster, nodes):
     one, two, three = nodes
     cluster.admin.create_topic("single", assignment=[[3]])

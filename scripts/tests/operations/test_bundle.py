@@ -127,6 +127,7 @@ def test_a_broker_that_is_down_is_noted(cluster):
     assert not read(bundle, "status.json")["is_healthy"]
 
 
+@pytest.mark.long
 def test_a_controller_without_a_broker_has_its_configs_and_metrics(cluster):
     controller = cluster.add(CONTROLLER)
     cluster.add(BROKER)

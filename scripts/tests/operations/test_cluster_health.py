@@ -228,7 +228,8 @@ def start_standalone(cluster: Cluster, configured: dict[str, int]) -> Node:
     return node
 
 
-@pytest.mark.parametrize("configured_on", [1, pytest.param(2, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("configured_on", [1, 2])
 def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster, configured_on: int) -> None:
     def configured(node_id: int) -> dict[str, int]:
         return {TRANSACTIONS_FACTOR: 1} if node_id == configured_on else {}
@@ -245,6 +246,7 @@ def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster,
     assert replica_counts(cluster, TRANSACTIONS) == {1}
 
 
+@pytest.mark.long
 def test_without_automatic_balancing_the_status_names_the_command_that_adds_replicas(cluster: Cluster) -> None:
     first = start_standalone(cluster, {"millrace.auto.balance.enable": False, TRANSACTIONS_FACTOR: 1})
     add_broker(cluster, {})
@@ -255,6 +257,7 @@ def test_without_automatic_balancing_the_status_names_the_command_that_adds_repl
     wait_for_problems(first)
 
 
+@pytest.mark.long
 def test_a_small_topic_is_raised_on_disks_above_the_limit(cluster: Cluster) -> None:
     start_standalone(cluster, {DISK_LIMIT: 1})
     add_broker(cluster, {})
@@ -262,6 +265,7 @@ def test_a_small_topic_is_raised_on_disks_above_the_limit(cluster: Cluster) -> N
     wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
 
 
+@pytest.mark.long
 def test_a_raise_keeps_the_disk_limit_and_the_throttle_across_a_restart(cluster: Cluster) -> None:
     configured = {TRANSACTIONS_FACTOR: 1, "offsets.topic.num.partitions": 2}
     first = start_standalone(cluster, configured | {DISK_LIMIT: 1, THROTTLE: KIB})

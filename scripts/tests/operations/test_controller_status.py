@@ -30,6 +30,7 @@ def kill_a_follower(cluster):
     return other
 
 
+@pytest.mark.long
 def test_a_controller_that_has_just_stopped_protects_the_other_voters(cluster):
     start(cluster, separate_brokers=1)
     assert probe(cluster.node(1), "/safe-to-stop?wait=55").status == 200

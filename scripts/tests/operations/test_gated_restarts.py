@@ -120,12 +120,13 @@ def isr_sizes(voter):
     return [len(re.findall(r"\d+", members)) for members in re.findall(r"\bisr: (?:Some\()?\[([\d, ]*)\]", dump)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rounds", "separate_brokers"),
     [
         pytest.param(1, 0, id="combined-1"),
-        pytest.param(4, 0, id="combined-4", marks=pytest.mark.long),
-        pytest.param(2, 3, id="dedicated-2", marks=pytest.mark.long),
+        pytest.param(4, 0, id="combined-4"),
+        pytest.param(2, 3, id="dedicated-2"),
     ],
 )
 def test_the_gates_keep_the_quorum_and_min_insync_replicas(new_cluster, rounds, separate_brokers):

@@ -43,6 +43,7 @@ def wait_for_isr(cluster, topic, isr):
     wait_until(lambda: cluster.admin.isr(topic) == isr, f"the ISR of {topic} is {isr}")
 
 
+@pytest.mark.long
 def test_leadership_stays_off_a_broker_until_its_maintenance_ends(cluster):
     controller = cluster.add(CONTROLLER)
     first, drained, _ = cluster.add(BROKER), cluster.add(BROKER), cluster.add(BROKER)

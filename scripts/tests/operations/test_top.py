@@ -59,6 +59,7 @@ def named(cluster: Cluster, kind: str, broker: int = 1) -> Fields:
         print(f"after {time.monotonic() - began:.0f} s: {status}\n{top(cluster)}")
 
 
+@pytest.mark.long
 def test_clients_and_partitions_are_listed_without_a_quota(cluster: Cluster) -> None:
     [node] = cluster.start()
     cluster.admin.create_topic("t", 4)
@@ -87,6 +88,7 @@ def test_clients_and_partitions_are_listed_without_a_quota(cluster: Cluster) -> 
     assert r"checkout\u{1b}[2J\n" in text and "\x1b" not in text
 
 
+@pytest.mark.long
 def test_a_quota_is_named_among_many_client_ids(cluster: Cluster) -> None:
     [node] = cluster.start(shards=1)
     cluster.admin.create_topic("t")

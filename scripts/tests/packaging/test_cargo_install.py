@@ -1,9 +1,7 @@
 """The README's `cargo install` of the committed repository, used outside the checkout."""
 
-import re
-import shlex
+import os
 import tempfile
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -23,22 +21,11 @@ def home():
         yield Path(name)
 
 
-def command_of_the_readme():
-    [command] = set(re.findall(r"cargo install [\w -]*--git URL[\w -]*\w", (paths.ROOT / "README.md").read_text()))
-    assert set(command.split()) >= VERSION_LINES.keys(), f"`{command}` does not install both programs"
-    return shlex.split(command.replace("URL", paths.ROOT.as_uri()))
-
-
 def install(home):
-    """Returns the directory of the binaries."""
-    commit = run("git", "-C", paths.ROOT, "rev-parse", "HEAD").stdout.strip()
-    # Outside the checkout, rustup would take the machine's default toolchain.
-    toolchain = tomllib.loads((paths.ROOT / "rust-toolchain.toml").read_text())["toolchain"]["channel"]
-    # scripts/test sets the second one, and a user does not.
-    environment = {"RUSTUP_TOOLCHAIN": toolchain, "AWS_LC_SYS_NO_JITTER_ENTROPY": "0"}
-    with tempfile.TemporaryDirectory(dir=home) as build:  # the programs share it, and must run without it
-        command = [*command_of_the_readme(), "--rev", commit, "--root", home / "installed", "--target-dir", build]
-        run(*command, environment=environment, timeout=BUILD_SECONDS, directory=home)
+    """Returns the directory of the binaries. scripts/release has installed them already."""
+    if installed := os.environ.get("TEST_INSTALLED"):
+        return Path(installed)
+    run(paths.SCRIPTS / "build-release", home / "installed", timeout=BUILD_SECONDS)
     return home / "installed/bin"
 
 

@@ -3,6 +3,8 @@
 import signal
 import subprocess
 
+import pytest
+
 import paths
 from harness import TIMEOUT, run
 
@@ -11,6 +13,7 @@ RECORDS = [f"value {number}" for number in range(100)]
 RUNS = [(1, signal.SIGINT, 0), (3, signal.SIGKILL, -signal.SIGKILL), (3, signal.SIGTERM, 0)]
 
 
+@pytest.mark.long
 def test_a_local_cluster_keeps_its_records_when_it_grows_is_stopped_or_is_killed(directory):
     for nodes, ending, status in RUNS:
         # It needs consecutive ports, so it takes those that the harness leaves to scripts.

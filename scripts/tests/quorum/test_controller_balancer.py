@@ -16,6 +16,7 @@ class Balancer(socketserver.ThreadingTCPServer):
     daemon_threads = True
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_a_broker_leaves_the_balancer_once_it_knows_the_active_controller(cluster):
     [controller] = cluster.start(dynamic_quorum=True)

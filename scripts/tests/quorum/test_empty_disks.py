@@ -39,10 +39,11 @@ def printed_commands(node):
     return [shlex.split(line) for line in re.findall(r"(?m)^millrace: +millrace (storage format.*)$", refusal)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_dynamic", [False, True], ids=["static", "dynamic"])
 @pytest.mark.parametrize(
     ("choices", "shards"),
-    [([(1, 2)], 4), pytest.param(EVERY_CHOICE, 1, marks=pytest.mark.long)],
+    [([(1, 2)], 4), (EVERY_CHOICE, 1)],
     ids=["two", "every-choice"],
 )
 def test_nodes_without_their_disks_exit_and_no_record_is_lost(cluster, is_dynamic, choices, shards):

@@ -8,6 +8,8 @@ import subprocess
 import time
 import uuid
 
+import pytest
+
 import paths
 from harness import KafkaNode, Node, VerifiedLoad, kcat, millrace, wait_until
 from harness.admin import PREFERRED
@@ -126,6 +128,7 @@ def decommission_kafka_node(cluster, kafka_tools):
         assert [row["id"] for row in broker_rows(cluster, status=0)] == [1, 3, 4]
 
 
+@pytest.mark.long
 def test_the_voters_of_a_quorum_with_kafka_are_formatted_added_and_removed(cluster, kafka_tools):
     """The steps share a Kafka node, which is slow to start."""
     format_with_the_tool_of_the_other_broker(cluster, kafka_tools)
@@ -154,6 +157,7 @@ def wait_until_restored(cluster, kafka_tools, node):
     wait_until(leads, f"{node.name} leads again", backoff=POLL_SECONDS)
 
 
+@pytest.mark.long
 def test_controllers_that_lost_their_disks_return_under_their_ids(cluster, kafka_tools):
     """One joins by itself, and one by Kafka's tool."""
     by_tool, _, by_itself = start_with_records(cluster)
@@ -170,6 +174,7 @@ def test_controllers_that_lost_their_disks_return_under_their_ids(cluster, kafka
     assert_has_records(by_tool)
 
 
+@pytest.mark.long
 def test_the_survivor_of_a_lost_majority_leads_alone_and_others_join_it(cluster, kafka_tools):
     survivor, *lost = start_with_records(cluster)
     for node in cluster.nodes:  # so that no majority notices the first kill

@@ -4,6 +4,8 @@ import json
 import os
 import socket
 
+import pytest
+
 import error_lines
 from harness import CONTROLLER, Admin, kcat, messages, millrace, wait_until
 from harness.kcat import numbers
@@ -31,6 +33,7 @@ def recover_quorum(node):
     millrace("cluster", "recover-quorum", "--config", node.write_settings(), "--execute")
 
 
+@pytest.mark.long
 def test_a_recovered_quorum_reuses_no_producer_id_and_no_epoch(cluster):
     """The survivor of the quorum has missed a block of producer ids and several leader epochs."""
     controllers = [cluster.add(CONTROLLER, node_id=node_id) for node_id in (7, 8, 9)]
@@ -121,6 +124,7 @@ def test_a_combined_node_that_cannot_store_a_snapshot_exits_and_others_lead(clus
     cluster.admin.wait_for_isr("t", {1, 2})
 
 
+@pytest.mark.long
 def test_a_combined_node_that_hangs_in_the_write_of_a_snapshot_is_fenced(cluster):
     """It is not the active controller."""
     nodes = start_combined_nodes(cluster, FREQUENT_SNAPSHOTS)

@@ -87,6 +87,7 @@ def create_slow_topic(cluster: Cluster) -> None:
     cluster.fill("slow", 32 * MIB)
 
 
+@pytest.mark.long
 def test_with_a_dead_node_only_that_node_is_removed(cluster: Cluster, shards: int) -> None:
     *_, dead = start_dynamic_quorum(cluster, shards)
     cluster.admin.create_topic("orders", assignment=[[2]])
@@ -140,6 +141,7 @@ def test_sigterm_ends_a_command_whose_reassignment_does_not_complete(cluster: Cl
     assert "cancelled 1 reassignments" in run(cluster, "millrace cluster balance --cancel")
 
 
+@pytest.mark.long
 def test_an_interrupted_decommission_removes_no_voter(cluster: Cluster, shards: int) -> None:
     start_dynamic_quorum(cluster, shards, third=CONTROLLER)
     create_slow_topic(cluster)

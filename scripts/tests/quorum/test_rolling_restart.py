@@ -5,6 +5,8 @@ import json
 import re
 import subprocess
 
+import pytest
+
 import paths
 from harness import TIMEOUT, KafkaNode, VerifiedLoad, wait_until
 from harness.lifecycle import start, stop
@@ -68,6 +70,7 @@ def franz_go_load(cluster):
     assert events and not [event for event in events if event.startswith("F ")]
 
 
+@pytest.mark.long
 def test_producers_of_three_clients_and_a_consumer_group_see_no_error(cluster):
     nodes = cluster.start(3, dynamic_quorum=True)
     for topic in ("java", "franz-go", "librdkafka"):

@@ -73,6 +73,7 @@ def test_a_node_that_grows_as_in_the_manual_creates_no_second_cluster(cluster, s
     assert_does_not_start(first, "is not formatted")
 
 
+@pytest.mark.long
 @SHARDS
 def test_nodes_whose_files_lack_voters_return_to_their_cluster_with_new_disks(cluster, shards):
     first = add_node(cluster, shards)

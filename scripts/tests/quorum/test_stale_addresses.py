@@ -141,6 +141,7 @@ def older_broker(address: str) -> Iterator[None]:
             proxy.shutdown()
 
 
+@pytest.mark.long
 @SHARDS
 def test_a_follower_finds_leaders_that_cannot_confirm_their_identity(cluster: Cluster, shards: int) -> None:
     add_nodes(cluster, COMBINED, BROKER, BROKER, advertised_port=PROXY_PORT)

@@ -1,5 +1,7 @@
 """Controllers join a quorum without being formatted, and the tools unregister them."""
 
+import pytest
+
 from harness import Connection, Node, millrace, wait_until
 from harness.cluster import NO_INITIAL_CONTROLLERS
 from harness.cluster_tools import Tools, format_with_kafka
@@ -32,6 +34,7 @@ def start_four_voters(cluster, kafka_tools):
     return nodes
 
 
+@pytest.mark.long
 def test_controllers_join_automatically_and_the_tools_unregister_them(new_cluster, kafka_tools, own_scripts):
     cluster = new_cluster(MixedCluster, Node)
     first, _, third, fourth = start_four_voters(cluster, kafka_tools)

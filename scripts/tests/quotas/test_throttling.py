@@ -113,6 +113,7 @@ def test_entities_have_kafkas_precedence_and_changed_limits_apply(cluster):
         set_limit(entity, None, throttles=not is_tight)
 
 
+@pytest.mark.long
 def test_librdkafka_and_java_are_throttled_and_lose_nothing(cluster, kafka_tools):
     values = [b"%1000d" % number for number in range(130)]
     librdkafka, java = (limited_user(cluster, name, PRODUCER_RATE, 10_000) for name in ("librdkafka", "java"))

@@ -2,6 +2,8 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import MIB, Admin, error_codes, kcat, wait_until
 from harness.kcat import SMALL_BATCHES, kilobytes, numbers
 from harness.lifecycle import start, stop
@@ -57,6 +59,7 @@ def test_delete_records_fails_when_the_leader_changes_before_a_live_follower_has
         assert error.result() == NOT_LEADER_OR_FOLLOWER
 
 
+@pytest.mark.long
 def test_delete_records_waits_neither_for_a_deleted_topic_nor_for_a_fenced_follower(cluster):
     one, two = start_brokers(cluster, 2, {"broker.session.timeout.ms": 12_000})
     expected = {"deleted": UNKNOWN_TOPIC_OR_PARTITION, "kept": 0}
@@ -70,6 +73,7 @@ def test_delete_records_waits_neither_for_a_deleted_topic_nor_for_a_fenced_follo
         assert {topic: error.result() for topic, error in errors.items()} == expected
 
 
+@pytest.mark.long
 def test_a_follower_whose_log_ends_inside_a_gap_batch_catches_up(cluster):
     """It is never sent a batch that Kafka would reject."""
     one, two, three = start_brokers(cluster, 3, {"log.cleaner.backoff.ms": 200, "log.initial.task.delay.ms": 0})

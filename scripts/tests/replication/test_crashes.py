@@ -39,7 +39,8 @@ def wait_for_full_isrs(cluster, topic):
     wait_until(lambda: isr_sizes() == {3}, f"all replicas of {topic} are in the ISR", backoff=0.5)
 
 
-@pytest.mark.parametrize("kills", [12, pytest.param(24, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("kills", [12, 24])
 def test_no_record_is_lost_duplicated_or_moved_and_the_replicas_are_equal(cluster, kills):
     seed = int(os.environ.get("TEST_SEED", time.time()))
     print(f"TEST_SEED={seed}")

@@ -2,6 +2,8 @@
 
 import shutil
 
+import pytest
+
 import error_lines
 from harness import Admin, kcat, wait_until
 from harness.connection import HOST
@@ -24,6 +26,7 @@ SHORT_SESSION = HEARTBEATS | {"broker.session.timeout.ms": 3000}
 LONG_SESSION = HEARTBEATS | {"broker.session.timeout.ms": 600_000}
 
 
+@pytest.mark.long
 def test_a_hung_broker_that_was_replaced_exits_and_its_successor_stays_in_the_isr(cluster):
     leader, former = start_brokers(cluster, 2, SHORT_SESSION)
     cluster.admin.create_topic("t", assignment=[[1, 2]], configs=MIN_ISR_2)
@@ -43,6 +46,7 @@ def test_a_hung_broker_that_was_replaced_exits_and_its_successor_stays_in_the_is
     assert kcat.consume(successor, "t") == numbers(20)
 
 
+@pytest.mark.long
 def test_a_restored_broker_does_not_lead(cluster):
     """Neither a snapshot of a running broker nor an old copy of a stopped one counts as a clean shutdown."""
     complete, restored = start_brokers(cluster, 2)
@@ -66,6 +70,7 @@ def test_a_restored_broker_does_not_lead(cluster):
         assert kcat.consume(complete, "t") == numbers(count)
 
 
+@pytest.mark.long
 def test_a_cluster_that_crashed_as_a_whole_recovers_without_an_operator(cluster):
     nodes = first, second, third = start_combined_nodes(cluster, SHORT_SESSION)
     cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=MIN_ISR_2)
@@ -101,6 +106,7 @@ def test_metadata_lists_the_only_broker_while_it_is_fenced(cluster):
     wait_until(is_listed_while_fenced, "the broker is fenced")
 
 
+@pytest.mark.long
 def test_two_rolling_restarts_change_the_inter_broker_listener(cluster):
     """The first adds a listener and the second uses it. Startup must not validate the old registrations."""
     protocols = {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,NEW:PLAINTEXT,CONTROLLER:PLAINTEXT"}

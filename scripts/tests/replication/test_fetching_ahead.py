@@ -3,6 +3,8 @@
 import select
 import time
 
+import pytest
+
 from harness import (
     BROKER,
     KIB,
@@ -100,6 +102,7 @@ def test_a_follower_gets_the_next_record_before_its_write_completes(cluster):
         assert not error_codes([producer.receive(), producer.receive()])
 
 
+@pytest.mark.long
 def test_an_idle_fetcher_sends_one_request_in_each_fetch_wait(cluster):
     """Both followers have had small records and a backlog just before."""
     fetch_wait_seconds, idle_seconds = 0.25, 2.5
@@ -140,6 +143,7 @@ def produce_without_followers(leader, topic, partitions, batch_bytes):
         assert not error_codes([producer.produce(topic, partition, batch, acks=1) for partition in partitions])
 
 
+@pytest.mark.long
 def test_a_stopped_volume_holds_only_some_of_a_backlog_in_many_partitions(cluster):
     partitions = 100
     leader, follower = cluster.add(), cluster.add(BROKER, limits=SLOW)
@@ -167,6 +171,7 @@ def test_a_stopped_volume_holds_only_some_of_a_backlog_in_many_partitions(cluste
     wait_until(lambda: copied(stopped), "the other directory has its records")
 
 
+@pytest.mark.long
 def test_a_follower_fetches_while_a_relaxed_topic_waits_for_its_disk(cluster):
     """Each batch is a response of its own, and the follower reports none that it appends beyond its tail limit."""
     batches_count = 300

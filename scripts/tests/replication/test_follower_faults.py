@@ -76,6 +76,7 @@ def test_a_follower_reconnects_at_the_address_that_worked(cluster):
         assert not pending.poll(0), "the follower tried the other address again"
 
 
+@pytest.mark.long
 def test_a_follower_that_cannot_reach_its_leader_is_reported_until_it_can(cluster):
     """It warns and shows in the metric. The leader logs the ISR changes."""
     one, two = add_brokers_with_internal_listener(cluster, {"replica.lag.time.max.ms": 2000})

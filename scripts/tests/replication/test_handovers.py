@@ -3,6 +3,8 @@
 import contextlib
 import signal
 
+import pytest
+
 from harness import KIB, TIMEOUT, Admin, lifecycle, topologies, wait_until
 from harness.leader_acks import LeaderAcks
 from harness.partition_state import leader_id
@@ -43,6 +45,7 @@ def test_a_shutdown_waits_until_the_followers_have_what_was_acknowledged(cluster
     assert not leader.log_lines(LOSS_WARNING)
 
 
+@pytest.mark.long
 def test_a_broker_in_maintenance_serves_until_its_followers_have_what_was_acknowledged(cluster):
     leader, *followers = start(cluster)
     records = LeaderAcks("t", 100 * KIB)

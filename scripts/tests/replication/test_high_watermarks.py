@@ -1,5 +1,7 @@
 """The high watermark checkpoint: below the minimum ISR a restarted leader serves what was committed, and no more."""
 
+import pytest
+
 from harness import TIMEOUT, Admin, kcat, wait_until
 from harness.admin import UNCLEAN
 from harness.kcat import LEADER_ACK, numbers
@@ -61,6 +63,7 @@ def test_the_high_watermark_survives_resharding(cluster):
     assert high_watermarks(leader, partitions) == {1}
 
 
+@pytest.mark.long
 def test_the_high_watermark_survives_an_unclean_election(cluster):
     """The line of a partition's former shard has a higher epoch than the truncated log, and must not replace the
     current one."""

@@ -1,5 +1,7 @@
 """A change of the leader does not stall producers."""
 
+import pytest
+
 from harness import record_batch, wait_until
 
 FETCH_WAIT_MS = 100_000
@@ -11,6 +13,7 @@ SETTINGS = {
 NOT_LEADER_OR_FOLLOWER = 6
 
 
+@pytest.mark.long
 def test_a_waiting_replica_fetch_does_not_delay_a_new_leader(cluster):
     old_leader, new_leader, _ = cluster.start(3, settings=SETTINGS)
     cluster.admin.create_topic("moved", assignment=[[1, 2, 3]])

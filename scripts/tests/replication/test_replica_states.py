@@ -98,6 +98,7 @@ def reassign(cluster: Cluster, replicas: list[int]) -> None:
     wait_until(lambda: cluster.admin.isr("t") == set(replicas), "the reassignment is complete")
 
 
+@pytest.mark.long
 def test_only_the_leader_reports_an_offset_out_of_range(cluster, shards):
     leader, follower = start(cluster, shards, [1, 2])
     wait_for_responses(leader, SERVED)
@@ -186,6 +187,7 @@ def test_a_removed_replica_is_not_the_leader_on_any_connection(cluster, shards):
     wait_for_responses(removed, NOT_LEADER)
 
 
+@pytest.mark.long
 def test_a_full_disk_rejects_a_produce_only_as_the_leader(cluster, shards):
     cluster.add()
     full = cluster.add(BROKER, settings={"millrace.disk.reserve.bytes": 1 << 50})

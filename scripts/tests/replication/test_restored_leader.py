@@ -78,6 +78,7 @@ def values_of(cluster, offset=0):
     return values
 
 
+@pytest.mark.long
 def test_a_restored_leader_copies_what_the_others_have(cluster):
     *others, last = start(cluster)
     backup = back_up(last)
@@ -189,6 +190,7 @@ def test_a_restored_leader_waits_for_committed_records_that_its_peer_cannot_read
     assert values_of(cluster) == OLD + values
 
 
+@pytest.mark.long
 def test_a_crashed_leader_does_not_wait_for_a_dead_broker(cluster):
     dead, other, last = start(cluster)
     backup = back_up(last)

@@ -119,7 +119,8 @@ def move_to_other_directory(node):
     move(node, "t", target)
 
 
-@pytest.mark.parametrize("shards", [pytest.param(1, marks=pytest.mark.long), 4])
+@pytest.mark.long
+@pytest.mark.parametrize("shards", [1, 4])
 def test_producers_without_idempotence_get_no_error_duplicate_or_loss(cluster, monkeypatch, shards):
     monkeypatch.setenv("TEST_SHARD_MOVES_MS", "100")
     leader, follower, _ = start_three_brokers(cluster, shards)

@@ -88,15 +88,13 @@ def digest(replica):
     return hasher.hexdigest()
 
 
+@pytest.mark.long
 @pytest.mark.alone  # a starved load generator misses its own timeouts
 @pytest.mark.parametrize(
     ("shards", "mailbox_messages", "seconds"),
     [
         pytest.param(4, 16, 6, id="small-mailbox"),
-        *(
-            pytest.param(count, None, LONG_SECONDS, id=f"{count}-shards", marks=pytest.mark.long)
-            for count in (2, 4, 16)
-        ),
+        *(pytest.param(count, None, LONG_SECONDS, id=f"{count}-shards") for count in (2, 4, 16)),
     ],
 )
 def test_no_request_times_out_and_no_record_is_lost_or_duplicated(cluster, shards, mailbox_messages, seconds):

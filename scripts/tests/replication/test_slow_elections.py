@@ -87,6 +87,7 @@ def check_elections(cluster, killed_ids):
     stop_and_compare(cluster, TOPIC)
 
 
+@pytest.mark.long
 def test_no_record_is_lost_when_a_leader_is_killed_and_elected_again(cluster):
     cluster.add()
     killed, *_ = [add_broker(cluster) for _ in BROKER_IDS]

@@ -80,6 +80,7 @@ def test_a_killed_leader_is_replaced_and_too_few_replicas_refuse_writes_but_serv
     stop_and_compare(cluster, "t")
 
 
+@pytest.mark.long
 def test_a_former_leader_truncates_the_records_that_only_it_had(cluster, nodes, kafka_tools):
     controller, leader, *followers = nodes
     admin = cluster.admin
@@ -102,6 +103,7 @@ def test_a_former_leader_truncates_the_records_that_only_it_had(cluster, nodes, 
     stop_and_compare(cluster, "t")
 
 
+@pytest.mark.long
 def test_a_paused_follower_leaves_the_isr_and_catches_up(cluster, nodes):
     controller, *_, follower = nodes
     cluster.admin.create_topic("t", assignment=[BROKER_IDS], configs=MIN_ISR_2)
@@ -156,6 +158,7 @@ def test_a_group_continues_at_its_offset_after_its_coordinator_dies(cluster, nod
     stop_and_compare(cluster, "t", "__consumer_offsets")
 
 
+@pytest.mark.long
 def test_a_consumer_reads_from_the_replica_in_its_rack(cluster, nodes):
     cluster.admin.create_topic("t", assignment=[BROKER_IDS], configs=MIN_ISR_2)
     write(nodes[0], 0)
@@ -182,6 +185,7 @@ def verified_lag(cluster):
     pytest.fail("the verification tool has ended without a report")
 
 
+@pytest.mark.long
 def test_kafkas_tools_plan_throttle_and_verify_a_reassignment(cluster, nodes, kafka_tools):
     creation = ["--topic", "t", "--replica-assignment", "2:3,3:4,4:2", "--config", "min.insync.replicas=1"]
     kafka_tools.run("TopicCommand", "--create", *creation)

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from harness import MIB, Admin, fetch_request, kcat, wait_until
 from harness.kcat import SMALL_BATCHES, kilobytes
 from harness.lifecycle import start, stop
@@ -69,6 +71,7 @@ def test_the_leader_throttle_counts_only_what_is_sent(cluster):
     assert log_bytes(two) <= 1.5 * budget
 
 
+@pytest.mark.long
 def test_a_backlog_on_the_disk_shares_the_leader_throttle_with_one_in_memory(cluster):
     """It gets its turn although it is read later in the same fetch."""
     on_disk, in_memory, fetch_bytes = 0, 1, 100_000

@@ -3,6 +3,7 @@
 import contextlib
 import shutil
 
+import pytest
 from confluent_kafka import Producer
 
 from harness import TIMEOUT, Admin, kcat, produce_request, record_batch, wait_until
@@ -73,6 +74,7 @@ def stop_and_restore(node, backup):
     backup.rename(node.data)
 
 
+@pytest.mark.long
 def test_tombstones_and_markers_wait_for_an_absent_replica(cluster):
     first, second = start_with_compacted_topic(cluster)
     cluster.admin.create_topic("__transaction_state", assignment=[[1]], configs=COMPACTED)
@@ -107,6 +109,7 @@ def test_tombstones_and_markers_wait_for_an_absent_replica(cluster):
     wait_for_stalls(first, "compaction", 0)
 
 
+@pytest.mark.long
 def test_a_restored_replica_does_not_bring_back_deleted_keys(cluster):
     """It discards its log, but not for a leader that is corrupt."""
     first, second = start_with_compacted_topic(cluster)

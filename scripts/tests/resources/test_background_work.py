@@ -4,6 +4,8 @@ import os
 import time
 from pathlib import Path
 
+import pytest
+
 import error_lines
 from harness import BROKER, KIB, MIB, wait_until
 from harness.lockstep_writer import Writer
@@ -12,6 +14,7 @@ PROMPT = {"log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 100
 CLEANER = "kafka_log_logcleanermanager"
 
 
+@pytest.mark.long
 def test_retention_waits_for_a_round_of_compaction(cluster):
     [node] = cluster.start(settings=PROMPT | {"log.cleaner.io.max.bytes.per.second": 4 * MIB})
     cluster.admin.create_topic("t", configs={"segment.bytes": MIB, "retention.bytes": 8 * MIB})
@@ -41,6 +44,7 @@ def test_a_new_replica_is_not_paced_as_background_work(cluster):
     assert follower.metric("millrace_log_dir_background_bytes_total") == 0
 
 
+@pytest.mark.long
 def test_a_replica_with_a_corrupt_last_batch_stays_on_its_shard(cluster):
     [node] = cluster.start(shards=2)
     node.expect_errors(*error_lines.CORRUPT_REPLICA)

@@ -1,5 +1,7 @@
 """Limits on counts are off by default, and one that is reached is logged and is a health problem."""
 
+import pytest
+
 from harness import BROKER, CONTROLLER, messages, millrace, record_batch, wait_until
 from harness.admin import TRANSACTION
 from harness.coordinator_load import create_groups, create_transactional_ids
@@ -14,6 +16,7 @@ def prepare(cluster):
     cluster.admin.coordinator("any", TRANSACTION)
 
 
+@pytest.mark.long
 def test_only_memory_limits_groups_and_transactional_ids_by_default(cluster):
     count = 20_100
     [node] = cluster.start(settings=ONE_PARTITION)

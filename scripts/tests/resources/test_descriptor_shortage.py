@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from harness import Background, error_codes, produce_request, record_batch, wait_until
 from harness.connection import PRODUCE_VERSION
 from tests.resources.descriptors import without_descriptors
@@ -11,6 +13,7 @@ EAGER_CLEANER = {"log.initial.task.delay.ms": 0, "log.cleaner.threads": 4, "log.
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0.01}
 
 
+@pytest.mark.long
 def test_a_shortage_during_compaction_takes_no_partition_offline(cluster):
     [node] = cluster.start(shards=4, settings=EAGER_CLEANER)
     cluster.admin.create_topic("t", PARTITIONS, configs=COMPACTED)

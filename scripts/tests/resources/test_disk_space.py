@@ -48,6 +48,7 @@ def test_a_jump_of_the_clock_suspends_only_retention_by_age(cluster, monkeypatch
     assert max(cluster.admin.start_offsets("events").values()) <= 64, "2 MiB stay although they appear expired"
 
 
+@pytest.mark.long
 def test_one_retention_check_deletes_any_number_of_segments(cluster):
     segments = 1050
     [node] = cluster.start(settings=PROMPT_CLEANUP)
@@ -68,6 +69,7 @@ def test_small_partitions_preallocate_little(cluster):
     assert node.disk_use("events-*") < 20 * 400 * KIB
 
 
+@pytest.mark.long
 def test_a_topic_that_only_a_snapshot_lacks_is_marked_as_stray(cluster):
     cluster.add()
     node = cluster.add(BROKER)
@@ -113,6 +115,7 @@ def test_journal_entries_outlast_a_startup_without_their_topic_and_directory(clu
     assert cluster.admin.end_offsets("events") == {0: 26}
 
 
+@pytest.mark.long
 def test_deleted_topics_leave_the_inventory_without_a_restart(cluster):
     [node] = cluster.start()
     for topic, partitions in {"kept": 4, "deleted": 300}.items():

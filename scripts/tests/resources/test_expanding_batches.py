@@ -2,6 +2,7 @@
 
 import contextlib
 
+import pytest
 import zstandard
 
 from harness import MIB, error_codes, produce_request, record_batch
@@ -18,6 +19,7 @@ def call_on_every_shard(node, api, version, request_for):
         assert not error_codes([connection.receive() for connection in connections])
 
 
+@pytest.mark.long
 def test_one_large_window_is_filled_at_a_time_and_high_levels_take_little_memory(cluster):
     [node] = cluster.start(shards=SHARDS)
     node.reset_peak()

@@ -1,5 +1,7 @@
 """Consumers and followers that are behind, or at the wrong broker, go on without a wait."""
 
+import pytest
+
 from harness import KIB, MIB, fetch_request, produce_request, record_batch, wait_until
 
 FOREVER_MS = 600_000
@@ -22,6 +24,7 @@ def test_min_bytes_does_not_delay_a_full_response(cluster):
         assert connection.fetch("events", dict.fromkeys(range(4), 0), **limits)[0]["records"]
 
 
+@pytest.mark.long
 def test_a_follower_accepts_the_response_that_it_requests(cluster):
     sizes = ("fetch.max.bytes", "replica.fetch.max.bytes", "replica.fetch.response.max.bytes")
     _, follower = cluster.add(), cluster.add("broker")

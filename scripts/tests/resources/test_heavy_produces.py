@@ -2,12 +2,15 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import MIB, error_codes, produce_request, record_batch
 from harness.connection import PRODUCE_VERSION
 
 PARTITIONS, PRODUCERS, REQUESTS = 600, 4, 3
 
 
+@pytest.mark.long
 def test_requests_of_nearly_the_size_of_the_journal_wait_for_room(cluster):
     [node] = cluster.start(settings={"millrace.journal.bytes": 8 * MIB, "millrace.tail.bytes": 2 * MIB})
     cluster.admin.create_topic("t", PARTITIONS)

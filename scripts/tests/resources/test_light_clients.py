@@ -3,6 +3,8 @@
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import (
     BROKER,
     KIB,
@@ -22,6 +24,7 @@ BATCH_BYTES, BULK_PRODUCERS = 900 * KIB, 4
 SMALL = record_batch([b"x"])
 
 
+@pytest.mark.long
 def test_a_small_produce_passes_a_full_backlog_but_not_its_own_connection(cluster):
     [node] = cluster.start(shards=1, limits=Limits(disk=Disk()), settings={"millrace.tail.bytes": 8 * MIB})
     cluster.admin.create_topic("t")
@@ -58,6 +61,7 @@ def start_replicas(cluster, settings=None):
     return leader, follower
 
 
+@pytest.mark.long
 def test_a_small_partition_does_not_wait_for_the_backlog_of_another_on_the_same_connection(cluster):
     """A small record may wait for the eight responses that can be in flight, each with one large batch."""
     backlog_batches, passed_batches_max = 80, 24

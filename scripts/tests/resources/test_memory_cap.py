@@ -118,6 +118,7 @@ def catch_up(node, size):
         )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("tls", [False, True], ids=["plaintext", "tls"])
 @pytest.mark.parametrize("size", SIZES)
 def test_consumers_and_producers_fit_the_cap(cluster, size, tls):

@@ -38,6 +38,7 @@ BATCH_BYTES = 512 * KIB
 SLOW_DISK = Limits(memory=512 * MIB, disk=Disk(bytes_per_second=20 * MIB))
 
 
+@pytest.mark.long
 def test_free_memory_keeps_the_records_of_one_partition(cluster: Cluster) -> None:
     (node,) = cluster.start(shards=4, limits=Limits(memory=2 * GIB))
     cluster.admin.create_topic("events")
@@ -74,6 +75,7 @@ def wait_for_tail(node: Node, size: int) -> None:
     wait_until(lambda: node.metric("millrace_memory_bytes", use="tail") >= size, f"the tail has {size} bytes")
 
 
+@pytest.mark.long
 def test_the_tail_is_given_back_to_another_process(cluster: Cluster) -> None:
     (node,) = cluster.start(limits=Limits(memory=GIB))
     cluster.admin.create_topic("events", 8)
@@ -97,6 +99,7 @@ def test_large_batches_leave_the_tail(cluster: Cluster) -> None:
     assert node.anonymous_rss() - before < 100 * MIB
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("durability", "acks", "replicas"),
     [("relaxed", 1, 1), ("durable", 0, 1), ("relaxed", 1, 2)],
@@ -148,6 +151,7 @@ def add_state(connection: Connection) -> dict[str, set[int]]:
     return {api: error_codes(connection.call(api, version, request)) for api, version, request in requests}
 
 
+@pytest.mark.long
 def test_new_state_is_refused_until_some_is_deleted(cluster: Cluster) -> None:
     (node,) = cluster.start(limits=Limits(memory=512 * MIB), settings={"offset.metadata.max.bytes": len(METADATA)})
     cluster.admin.create_topic("events", PARTITIONS)

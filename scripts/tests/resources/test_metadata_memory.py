@@ -51,6 +51,7 @@ def test_idle_connections_keep_no_copy_of_the_quotas(cluster: Cluster) -> None:
         assert node.anonymous_rss() - before < GROWTH_MAX
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("roles", [COMBINED, BROKER])
 def test_replay_does_not_copy_all_users_for_each_change(cluster: Cluster, roles: str) -> None:
     node = start_broker(cluster, roles)
@@ -68,6 +69,7 @@ def test_replay_does_not_copy_all_users_for_each_change(cluster: Cluster, roles:
     assert users == sorted(f"user-{user}" for user in range(USERS + CHANGES))
 
 
+@pytest.mark.long
 def test_replay_does_not_copy_a_topic_for_each_change(cluster: Cluster) -> None:
     node = start_broker(cluster, BROKER)
     assert not create_unopened_topic(cluster, "wide")
@@ -81,6 +83,7 @@ def test_replay_does_not_copy_a_topic_for_each_change(cluster: Cluster) -> None:
     assert len(cluster.admin.leaders("wide")[node]) == counts[-1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("roles", "partitions_min"), [(COMBINED, 5000), (CONTROLLER, 40_000)])
 def test_a_node_accepts_only_partitions_with_which_it_can_restart(
     cluster: Cluster, roles: str, partitions_min: int

@@ -71,6 +71,7 @@ def test_a_fetch_is_filled_with_any_index_interval(cluster):
         assert len(connection.fetch("t", {0: 100})[0]["records"]) > 0.9 * MIB
 
 
+@pytest.mark.long
 @with_and_without_tls
 def test_stalled_consumers_keep_no_evicted_records_in_memory(cluster, tls):
     """Each one stalls on other records while they are in the tail, and later gets them intact."""
@@ -128,12 +129,13 @@ def test_a_stalled_consumer_never_gets_the_records_of_a_recreated_topic(cluster)
             assert [len(batches(partition["records"])) for partition in partitions] == [15] * 16
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_sealed", [False, True], ids=["active", "sealed"])
 @pytest.mark.parametrize(
     ("partitions", "segment_bytes", "rss_max"),
     [
         pytest.param(600, 64 * MIB, 128 * MIB, id="40GB"),
-        pytest.param(2000, GIB, 512 * MIB, id="2TB", marks=[pytest.mark.long, pytest.mark.alone]),
+        pytest.param(2000, GIB, 512 * MIB, id="2TB", marks=[pytest.mark.alone]),
     ],
 )
 def test_large_logs_start_and_serve_old_offsets(cluster, partitions, segment_bytes, rss_max, is_sealed):

@@ -91,7 +91,8 @@ def errors_of_new_producer(connection, producer_id):
     return error_codes(connection.call("Produce", 9, request))
 
 
-@pytest.mark.parametrize("shards", [1, pytest.param(4, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("shards", [1, 4])
 def test_a_topic_that_fills_the_state_is_refused_and_evicts_nobody(cluster, shards):
     node = start_with_little_memory(cluster, shards)
     cluster.admin.create_topic("payments")
@@ -121,6 +122,7 @@ def test_a_topic_that_fills_the_state_is_refused_and_evicts_nobody(cluster, shar
     assert node.metric("millrace_shard_evicted_producers_total") == 0
 
 
+@pytest.mark.long
 def test_idle_producers_make_room(cluster):
     """They are idle after five minutes, or after their expiration, for which the broker does not check here."""
     node = start_with_little_memory(cluster, 1)

@@ -3,6 +3,8 @@
 import contextlib
 import time
 
+import pytest
+
 from harness import KIB, Disk, Limits, error_codes, produce_request, record_batch
 from harness.admin import TIMEOUT_MS
 from harness.connection import PRODUCE_VERSION
@@ -30,6 +32,7 @@ def assert_intact_after_restart(cluster, node):
     assert not node.log_lines("stray")
 
 
+@pytest.mark.long
 def test_without_file_descriptors(cluster):
     [node] = cluster.start(shards=4, settings={"log.segment.delete.delay.ms": 0})
     cluster.admin.create_topic("t", PARTITIONS)
@@ -44,6 +47,7 @@ def test_without_file_descriptors(cluster):
     assert_intact_after_restart(cluster, node)
 
 
+@pytest.mark.long
 def test_on_a_slow_disk(cluster):
     [node] = cluster.start(shards=4, limits=Limits(disk=Disk()))
     cluster.admin.create_topic("t", PARTITIONS)

@@ -107,6 +107,7 @@ def test_a_slow_reader_of_a_description_delays_only_descriptions(cluster):
             assert not node.log_lines("does not read its response")
 
 
+@pytest.mark.long
 def test_a_response_behind_a_waiting_fetch_is_not_taken_for_unread(cluster):
     [node] = cluster.start(settings=request_memory())
     cluster.admin.create_topic("events")
@@ -207,6 +208,7 @@ def test_the_sockets_of_throttled_clients_that_have_closed_are_freed(cluster):
     wait_until(lambda: node.descriptors() < before + clients // 2, "the sockets are closed", timeout=30)
 
 
+@pytest.mark.long
 def test_a_throttled_producer_that_has_closed_loses_no_records(cluster):
     """Its close is noticed behind a waiting fetch, before its last requests are read."""
     [node] = cluster.start(settings={"millrace.connection.requests.max": 1})

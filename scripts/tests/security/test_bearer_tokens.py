@@ -7,6 +7,8 @@ import ssl
 import threading
 import time
 
+import pytest
+
 import web_tokens
 from certificates import Authority
 from harness import TIMEOUT, wait_until
@@ -95,6 +97,7 @@ def key_server(cluster, node, authority=None):
             server.shutdown()
 
 
+@pytest.mark.long
 def test_only_tokens_that_are_valid_by_the_current_key_file_are_accepted(secured_cluster, directory):
     first, later = secured_cluster.issuer, Issuer(directory, "later")
     issuers = [first, *(Issuer(directory, algorithm, algorithm) for algorithm in ("RS512", "PS256", "ES256"))]
@@ -112,6 +115,7 @@ def test_only_tokens_that_are_valid_by_the_current_key_file_are_accepted(secured
     replace_key(secured_cluster, later)
 
 
+@pytest.mark.long
 def test_a_new_key_is_fetched_by_http_when_a_token_names_it(secured_cluster, directory):
     node, later = add_configured(secured_cluster), Issuer(directory, "later", "ES256")
     with key_server(secured_cluster, node) as requests:
@@ -125,6 +129,7 @@ def test_a_new_key_is_fetched_by_http_when_a_token_names_it(secured_cluster, dir
     assert accepts(secured_cluster, later.token("alice")), "the keys are lost with their server"
 
 
+@pytest.mark.long
 def test_keys_come_only_from_a_trusted_https_server(secured_cluster, directory):
     node, token = add_configured(secured_cluster), secured_cluster.issuer.token("alice")
     with key_server(secured_cluster, node, secured_cluster.authority):

@@ -141,6 +141,7 @@ def add_node_that_requires_certificates(cluster, trust_store):
     return node
 
 
+@pytest.mark.long
 def test_a_listener_validates_the_chains_of_clients_as_java_does(cluster, directory, node_type):
     chains, trust_store = generate(directory, [*chain_cases.chains("client"), *constraint_cases.chains()])
     node = add_node_that_requires_certificates(cluster, trust_store)
@@ -161,6 +162,7 @@ def test_a_listener_validates_the_chains_of_clients_as_java_does(cluster, direct
         assert warnings <= 1 + (time.monotonic() - began + 1) // WARNING_INTERVAL_SECONDS
 
 
+@pytest.mark.long
 def test_the_tools_validate_chains_and_host_names_as_java_does(mock_broker, list_topics, directory, node_type):
     cases = [*chain_cases.chains("server"), *constraint_cases.chains(), *chain_cases.host_names()]
     chains, trust_store = generate(directory, cases)

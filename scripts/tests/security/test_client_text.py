@@ -92,6 +92,7 @@ def test_assignments_that_would_inflate_are_refused(cluster, own_scripts):
     assert " 8000" in own_scripts.run("ConsumerGroupCommand", "--describe", "--members", "--group", "long-topic")
 
 
+@pytest.mark.long
 def test_pages_tables_and_responses_of_the_console_are_bounded(cluster):
     node, count = start_with_orders(cluster), 100
     value = b"\x01" * 20_000  # JSON has six bytes for each of these
@@ -117,6 +118,7 @@ def test_pages_tables_and_responses_of_the_console_are_bounded(cluster):
     wait_until(lambda: "the table would take more" in console(node, "quotas").body, "the table of quotas is refused")
 
 
+@pytest.mark.long
 def test_stalled_console_calls_time_out_and_those_behind_them_are_refused(cluster):
     """A quota makes the broker stop reading the console's connections."""
     node, calls = start_with_orders(cluster), 12

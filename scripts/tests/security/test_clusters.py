@@ -143,6 +143,7 @@ def rejoin(cluster, node):
     wait_until(lambda: isr_sizes() == [3] * PARTITIONS, f"{node.name} is in the ISR")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "security", ["SSL", "SASL_SSL/PLAIN", "SASL_SSL/SCRAM-SHA-512"], ids=["mtls", "plain", "scram"]
 )
@@ -163,6 +164,7 @@ def test_security_and_transactions_survive_a_controller_failover(secured_cluster
     assert sorted(read(cluster.client_config(SAM), TOPIC, len(values))) == sorted(values)
 
 
+@pytest.mark.long
 def test_kafka_and_millrace_apply_the_security_metadata_of_each_other(secured_cluster):
     """Each is the active controller once, and writes what the other one reads, also at startup."""
     cluster = secured_cluster

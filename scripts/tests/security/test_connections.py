@@ -4,6 +4,8 @@ import socket
 import struct
 import time
 
+import pytest
+
 from harness import TIMEOUT, messages, wait_until
 from harness.connection import API_KEYS, INT32
 from harness.probes import is_admitted, is_served
@@ -47,6 +49,7 @@ def connect_until_one_waits(connect, listener, served_at_least):
     raise AssertionError(f"no limit holds at {listener}")
 
 
+@pytest.mark.long
 def test_unfinished_authentications_take_little_memory_and_time_out(secured_cluster, cleanup):
     (node,) = secured_cluster.start()
     secured_cluster.admin.create_topic("honest")
@@ -102,6 +105,7 @@ def test_a_connection_beyond_the_limit_of_its_address_is_closed(secured_cluster,
     check("127.0.0.3", 4)
 
 
+@pytest.mark.long
 def test_a_connection_waits_at_a_full_listener_or_broker(secured_cluster, connect):
     listener_limit = "listener.name.brief.max.connections"
     secured_cluster.start(settings={listener_limit: LISTENER_LIMIT, "max.connections": BROKER_LIMIT})
@@ -118,6 +122,7 @@ def test_a_connection_waits_at_a_full_listener_or_broker(secured_cluster, connec
     assert is_admitted(secured_cluster.connect, ADMIN, "NODES"), "a full broker keeps other brokers out"
 
 
+@pytest.mark.long
 def test_an_idle_connection_is_closed_and_a_busy_one_is_not(secured_cluster, connect):
     secured_cluster.start(settings={"connections.max.idle.ms": 5000})
     busy, idle = connect(ADMIN), connect(ADMIN)

@@ -10,6 +10,7 @@ from logins import SCRAM_256, SCRAM_512, Login
 pytestmark = pytest.mark.usefixtures("millrace_only")
 
 
+@pytest.mark.long
 def test_connections_end_with_their_credentials_but_not_with_a_new_password(secured_cluster, connect):
     cluster = secured_cluster
     cluster.internal_security = f"SASL_PLAINTEXT/{SCRAM_256}"
@@ -34,6 +35,7 @@ def test_connections_end_with_their_credentials_but_not_with_a_new_password(secu
     assert [user for user, connection in kept.items() if not is_served(connection)] == []
 
 
+@pytest.mark.long
 def test_delegation_tokens_end_with_the_last_credential_of_their_owner(secured_cluster, connect):
     cluster = secured_cluster
     cluster.start()

@@ -93,6 +93,7 @@ def startups(listeners, kafka):
     return [*shared.values(), *alone]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", GENERATORS)
 def test_files_and_settings_are_read_as_by_kafka(cluster, directory, kafka_results, kind):
     listeners = GENERATORS[kind](Files(directory / "files"))

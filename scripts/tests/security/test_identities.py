@@ -127,6 +127,7 @@ def test_replaced_stores_apply_to_new_connections_and_to_resumed_sessions(secure
     assert is_served(anonymous), "an open connection has ended with the change"
 
 
+@pytest.mark.long
 def test_tokens_expire_by_the_wall_clock_and_sessions_do_not(secured_cluster, connect, directory):
     node, seconds_ahead = secured_cluster.add(), directory / "clock"
     node.prefix = clock.command(clock.build(directory), seconds_ahead)

@@ -192,6 +192,7 @@ def restarts_with(node, authorization):
     return starts(node, END_OF_BANNER)
 
 
+@pytest.mark.long
 def test_anonymous_clients_get_only_what_the_settings_and_the_banner_state(node, configure, authority):
     chance, tls = random.Random(SEED), ssl.create_default_context(cafile=authority.certificate)
     configure(Configuration({"PLAINTEXT": "PLAINTEXT", QUORUM_LISTENER: None}, {}))

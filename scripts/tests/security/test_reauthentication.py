@@ -3,6 +3,8 @@
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import BROKER, Limits, SlowVolume, VerifiedLoad, error_codes, record_batch, wait_until
 from harness.commands import millrace
 from harness.secured_cluster import BRIEF_SECONDS
@@ -29,6 +31,7 @@ def expired_sessions(cluster):
     return [line for node in cluster.nodes for line in node.log_lines("session expired")]
 
 
+@pytest.mark.long
 def test_a_partition_is_added_to_a_fetch_that_may_wait_longer_than_the_session(secured_cluster):
     cluster = secured_cluster
     leader, *_ = cluster.start(3, shards=1, settings=SETTINGS)
@@ -42,6 +45,7 @@ def test_a_partition_is_added_to_a_fetch_that_may_wait_longer_than_the_session(s
     assert not expired_sessions(cluster)
 
 
+@pytest.mark.long
 def test_followers_reauthenticate_under_load(secured_cluster):
     """Their volumes are slow, so they have several fetches in flight."""
     cluster = secured_cluster
@@ -57,6 +61,7 @@ def test_followers_reauthenticate_under_load(secured_cluster):
     assert not expired_sessions(cluster)
 
 
+@pytest.mark.long
 def test_a_command_waits_for_one_broker_longer_than_its_session_at_another(secured_cluster):
     cluster = secured_cluster
     first, second = cluster.add(), cluster.add(BROKER)

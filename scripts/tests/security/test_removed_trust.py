@@ -45,6 +45,7 @@ def test_connections_end_with_their_ca_or_their_pinned_certificate(secured_clust
     assert [name for name, connection in connections.items() if not is_served(connection)] == []
 
 
+@pytest.mark.long
 def test_a_cluster_replicates_throughout_the_replacement_of_its_ca(secured_cluster, connect):
     cluster = secured_cluster
     cluster.internal_security = "SSL"

@@ -1,5 +1,7 @@
 """Settings that would make a broker less secure than they suggest stop the startup, and the error names them."""
 
+import pytest
+
 from harness.secured_cluster import NODE
 from harness.startup import starts
 from logins import SECRET_MARK
@@ -62,6 +64,7 @@ def mistakes(cluster, node):
     ]
 
 
+@pytest.mark.long
 def test_a_mistake_stops_the_startup_and_is_named(secured_cluster):
     (node,) = secured_cluster.start()
     node.stop()

@@ -8,6 +8,8 @@ import socket
 import ssl
 import time
 
+import pytest
+
 from harness import KIB, MIB, TIMEOUT, Background, messages, wait_until
 from harness.connection import HOST
 from harness.secured_cluster import ADMIN
@@ -67,6 +69,7 @@ def send_at_most(context, stream, limit):
     return True
 
 
+@pytest.mark.long
 def test_a_producer_is_served_during_a_flood_of_handshakes(secured_cluster, connect):
     key_store = secured_cluster.authority.sign("rsa", "/O=Test/CN=node", key="rsa:2048").with_name("rsa.p12")
     (node,) = secured_cluster.start(settings={"ssl.keystore.location": key_store})
@@ -89,6 +92,7 @@ def steady_rss_mib(node):
     return node.rss_mib()
 
 
+@pytest.mark.long
 def test_a_slow_reader_holds_no_response_in_memory(secured_cluster, connect):
     """Of a sealed segment: a response from the active one is in memory as a whole, with TLS or without."""
     (node,) = secured_cluster.start(settings={"log.segment.bytes": (BACKLOG_RECORDS + 1) * RECORD_BYTES // 2})
@@ -118,6 +122,7 @@ def test_a_slow_reader_holds_no_response_in_memory(secured_cluster, connect):
         assert is_equal, "other bytes come over TLS"
 
 
+@pytest.mark.long
 def test_no_request_is_processed_from_a_stream_that_is_truncated_at_any_byte(secured_cluster, connect):
     (node,) = secured_cluster.start()
     secured_cluster.admin.create_topic("truncated")

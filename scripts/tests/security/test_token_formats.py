@@ -26,7 +26,7 @@ def results_of(cluster, listeners):
 def test_tokens_and_keys_are_validated_as_by_kafka(new_cluster, directory):
     files = Files(directory / "files")
     tokens, keys = token_cases.tokens(files), key_cases.keys(files)
-    # Without the waiver of the audience Kafka does not start. Millrace warns, and rejects the tokens that have an audience.
+    # Without the waiver of the audience Kafka does not start. Millrace warns, and rejects tokens with an audience.
     waived = next(listener for listener in tokens if token_cases.WAIVERS.keys() <= listener.settings.keys())
     settings = {name: value for name, value in waived.settings.items() if not name.endswith("unverified.audience")}
     not_waived = dataclasses.replace(waived, settings=settings)

@@ -28,6 +28,7 @@ def tools(kafka_tools, cluster):
     return Tools(kafka_tools, cluster)
 
 
+@pytest.mark.long
 def test_kafka_acls_adds_lists_and_removes(tools):
     create = "TopicCommand --create --topic orders"
     tools.shows(ALICE, create, "Authorization failed", status=1)
@@ -85,6 +86,7 @@ def test_kafka_delegation_tokens_creates_renews_and_expires(tools, cluster):
     wait_until(lambda: not is_admitted(cluster.connect, token), "the token is rejected")
 
 
+@pytest.mark.long
 def test_java_and_librdkafka_outlast_their_sasl_sessions(kafka_tools, cluster):
     count = 3 * BRIEF_SECONDS * RECORDS_PER_SECOND
     cluster.admin.create_topic("lasting")

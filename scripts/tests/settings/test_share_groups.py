@@ -3,6 +3,8 @@
 import itertools
 import time
 
+import pytest
+
 from error_lines import DROPPED_DEAD_LETTERS
 from harness import BROKER, MIB, batches, error_codes, record_batch, wait_until
 
@@ -188,6 +190,7 @@ def test_dead_letters_follow_the_configs_of_group_topic_and_cluster(cluster):
         assert values_after_rejection("dlq.jobs") == [None, b"poison"]
 
 
+@pytest.mark.long
 def test_the_state_topic_has_its_configured_layout(cluster):
     nodes = [cluster.add(), cluster.add(BROKER)]
     settings = {

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from harness import BROKER, KIB, MIB, Fields, Node, error_codes, produce_request, record_batch, wait_until
 from harness.admin import TRANSACTION
 
@@ -58,6 +60,7 @@ def test_limits_and_verification(cluster):
     assert state["topics"][0]["partitions"] == [1], "newer clients still have their partitions added"
 
 
+@pytest.mark.long
 def test_the_state_topic(cluster):
     cluster.add()
     cluster.add(BROKER)

@@ -22,6 +22,7 @@ def allocations_per_request(node, connection, batches):
     return min(rounds)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", [1, 2, 3])
 def test_eight_times_the_batches_take_few_more_allocations(cluster, shards):
     [node] = cluster.start(shards=shards)

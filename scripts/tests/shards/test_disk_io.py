@@ -113,6 +113,7 @@ def test_all_shards_together_stay_within_the_write_budget(cluster, shards):
     assert writes_per_second(cluster, shards, HIGH_BUDGET) <= HIGH_BUDGET
 
 
+@pytest.mark.long
 def test_a_low_write_budget_limits_a_load_that_exceeds_it(new_cluster):
     """A slow machine stays within any high budget."""
     assert 1.5 * LOW_BUDGET < writes_per_second(new_cluster(), 32, HIGH_BUDGET) <= HIGH_BUDGET

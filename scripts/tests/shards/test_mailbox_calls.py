@@ -87,6 +87,7 @@ def test_a_record_reaches_a_waiting_consumer_with_few_calls(cluster, shards):
     assert in_session <= MAX_CALLS_PER_DELIVERY
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", SHARDS)
 def test_a_keyed_request_takes_one_call_for_each_shard_that_can_own_a_batch(cluster, shards):
     leader, *_ = start_brokers(cluster, 3, shards, SLOW_FETCHERS | NO_BALANCER)

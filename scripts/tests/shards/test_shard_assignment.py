@@ -37,6 +37,7 @@ def elect_preferred_leaders(cluster):
     return all(it["leader_id"] == it["replica_nodes"][0] for it in cluster.admin.partitions(TOPIC).values())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("brokers", "shards"), LAYOUTS)
 def test_shards_are_balanced_with_any_assignment_and_after_a_restart(cluster, brokers, shards):
     """The metrics do not name topics, so the cluster has one topic at a time."""

@@ -55,6 +55,7 @@ def empty_first_shard(cluster: Cluster, node: Node, target: Node, partitions: in
     wait_until(lambda: node.metrics().values("millrace_shard_replicas") == uneven, "one shard has lost its replicas")
 
 
+@pytest.mark.long
 def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
     first, second = cluster.start(2, settings={ENABLE: False, DELAY: 0})
     cluster.admin.create_topic("t", assignment=[[first.id]] * 8)
@@ -70,6 +71,7 @@ def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
     assert first.metric(MOVED) == len(first.log_lines("moved replica to another shard")) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "reason"),
     [

@@ -38,6 +38,7 @@ def wait_for_moves(node: Node, count: int) -> None:
     wait_until(lambda: node.metric(MOVED) >= target, f"{count} more replicas move on {node.name}")
 
 
+@pytest.mark.long
 def test_a_client_without_retries_gets_no_error(cluster: Cluster) -> None:
     nodes = cluster.start(3, shards=3)
     cluster.admin.create_topic("t")
@@ -136,6 +137,7 @@ def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> Non
     wait_until(lambda: node.log_lines("retention deleted"), "retention deletes segments")
 
 
+@pytest.mark.long
 def test_kills_lose_nothing_and_deleted_topics_leave_no_files(cluster: Cluster) -> None:
     [node] = cluster.start(shards=3)
     cluster.admin.create_topic("t", 2)

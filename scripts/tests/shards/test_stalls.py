@@ -3,12 +3,15 @@
 import os
 import time
 
+import pytest
+
 from harness import millrace, produce_request, record_batch, wait_until
 from harness.connection import PRODUCE_VERSION
 
 BLOCKED_SECONDS = 2
 
 
+@pytest.mark.long
 def test_a_blocked_shard_is_logged_counted_and_named_by_top(cluster):
     [node] = cluster.start(shards=1)
     cluster.admin.checked_call(

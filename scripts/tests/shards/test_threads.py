@@ -40,6 +40,7 @@ def file_threads(node):
     return collections.Counter(threads(node).values())["files"]
 
 
+@pytest.mark.long
 @each_shard_count
 def test_idle_file_threads_end(cluster, shards):
     [node] = cluster.start(shards=shards, settings=EPOLL)

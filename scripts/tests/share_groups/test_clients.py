@@ -126,6 +126,7 @@ def test_records_go_to_another_consumer_when_their_lock_expires(client, queue):
     finish(other, queue, 3)
 
 
+@pytest.mark.long
 @without_librdkafka
 def test_a_renewed_lock_does_not_expire(client, queue):
     queue.set(LOCK_DURATION, LOCK_SECONDS * 1000)
@@ -167,6 +168,7 @@ def test_a_record_limit_splits_a_batch(client, queue):
     finish(second, queue, 8)
 
 
+@pytest.mark.long
 @for_every_library
 def test_a_member_that_leaves_or_dies_loses_its_locks(cluster, client, queue):
     queue.set("share.session.timeout.ms", 5000)
@@ -210,6 +212,7 @@ def test_read_committed_delivers_only_committed_records(cluster, client, queue):
     finish(consumer, queue, 6)
 
 
+@pytest.mark.long
 def test_kafkas_tools_manage_a_group_and_decode_its_records(cluster, queue, kafka_tools):
     """It is the last test, so that the tools also decode what the others have stored."""
     [node] = cluster.nodes

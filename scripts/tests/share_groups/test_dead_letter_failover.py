@@ -112,6 +112,7 @@ def test_an_acl_can_deny_the_write_to_another_broker(cluster, nodes):
     wait_until(lambda: one.log_lines(line), "the denial is logged")
 
 
+@pytest.mark.long
 def test_a_new_leader_writes_the_dead_letters_that_an_outage_held_up(cluster, nodes):
     """The leader is killed while its dead-letter topics have no leader, or too small an ISR."""
     one, two, three = nodes
@@ -142,6 +143,7 @@ def test_a_new_leader_writes_the_dead_letters_that_an_outage_held_up(cluster, no
     expect_written_by_new_leader(below_min_isr)
 
 
+@pytest.mark.long
 def test_no_dead_letter_is_lost_when_each_broker_is_killed_under_load(cluster, nodes):
     queue = DeadLetterQueue(cluster, partitions=4, dead_letter_partitions=4, replicas=3)
     rejections = [0 for _ in queue.partitions]

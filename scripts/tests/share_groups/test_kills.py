@@ -53,13 +53,14 @@ def restart_a_leader(nodes, workers, chance):
     victim.start()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("brokers", "rounds"),
     [
         pytest.param(1, 12, id="one-broker"),
         pytest.param(3, 5, id="three-brokers"),
-        pytest.param(1, 100, id="one-broker-100-rounds", marks=pytest.mark.long),
-        pytest.param(3, 50, id="three-brokers-50-rounds", marks=pytest.mark.long),
+        pytest.param(1, 100, id="one-broker-100-rounds"),
+        pytest.param(3, 50, id="three-brokers-50-rounds"),
     ],
 )
 def test_deliveries_stay_correct_through_kills(cluster, brokers, rounds):

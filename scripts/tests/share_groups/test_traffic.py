@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from harness import wait_until
 from harness.commands import millrace
 from harness.share_queue import QUICK
@@ -11,6 +13,7 @@ BYTES_OUT = "kafka_server_brokertopicmetrics_bytesout_total"
 BYTES_IN = "kafka_server_brokertopicmetrics_bytesin_total"
 
 
+@pytest.mark.long
 def test_delivered_bytes_are_in_the_metrics_and_in_the_rates_of_the_partition(cluster):
     [node] = cluster.start(settings=QUICK)
     queue = DeadLetterQueue(cluster)

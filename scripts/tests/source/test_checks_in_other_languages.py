@@ -5,21 +5,14 @@ import pytest
 import paths
 from harness import run
 from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
-from harness.commands import run_script
 
 
 @pytest.mark.long
-@pytest.mark.alone
-@pytest.mark.timeout(2 * BUILD_AND_RUN_SECONDS)
-def test_the_lints_and_the_rust_tests():
-    """These steps of scripts/test are a case too, so that scripts/release has a result for them."""
-    run_script(paths.SCRIPTS / "test", "--quick", "--no-skips")
-
-
 def test_the_checkers_of_histories_and_deliveries():
     run("go", "test", "./history", "./deliveries", directory=paths.SCRIPTS / "clients/go")
 
 
+@pytest.mark.long
 @pytest.mark.timeout(BUILD_AND_RUN_SECONDS)
 def test_kafkas_classes_reach_our_state_from_our_metadata_records(directory):
     """In 1,000 random histories of brokers and partitions, with their snapshots. Neither side is started."""

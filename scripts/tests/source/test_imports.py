@@ -6,7 +6,7 @@ import ast
 
 import paths
 
-PACKAGES = ["benchmarks", "harness", "pages", "release_check", "tests"]
+PACKAGES = ["benchmarks", "harness", "pages", "tests"]
 
 
 def imported_names(file):

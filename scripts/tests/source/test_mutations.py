@@ -36,7 +36,7 @@ def test_an_unknown_mutation_is_rejected():
     assert "no-such-fault" in run(MUTATE, "raft", "no-such-fault", status=1).stderr
 
 
-@pytest.mark.long
+@pytest.mark.on_demand
 @pytest.mark.alone  # a test that is slowed down would reach its time limit
 @pytest.mark.timeout(3 * HOUR)
 @pytest.mark.parametrize(("crate", "names"), list(groups_of_mutations()))

@@ -5,19 +5,28 @@ import pytest
 from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
 from harness.commands import run_script
 
-SEEDS, SEEDS_PER_TEST = 10_000, 1000
+SEEDS, SEEDS_OF_LONG_TESTS, SEEDS_PER_TEST = 10_000, 2000, 1000
+RANGES = [
+    pytest.param(
+        f"{first}..{first + SEEDS_PER_TEST}",
+        id=str(first),
+        marks=[pytest.mark.on_demand] if first >= SEEDS_OF_LONG_TESTS else [],
+    )
+    for first in range(0, SEEDS, SEEDS_PER_TEST)
+]
 
-# The optimized build and the simulations use every core.
+# The build and the simulations use every core.
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(BUILD_AND_RUN_SECONDS)]
 
 
+@pytest.mark.parametrize("seeds", RANGES)
 @pytest.mark.parametrize(("crate", "example"), [("storage", "simulate"), ("raft", "simulate_cluster")])
-def test_many_seeds_of_a_crate(crate, example):
-    target = ["-p", f"millrace-{crate}", "--example", example]
-    run_script("cargo", "run", "--profile", "checked", *target, "--", "--seeds", f"0..{SEEDS}")
+def test_many_seeds_of_a_crate(crate, example, seeds):
+    run_script("cargo", "run", "-p", f"millrace-{crate}", "--example", example, "--", "--seeds", seeds)
 
 
-@pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
-def test_many_seeds_of_the_cluster(first):
-    seeds = {"MILLRACE_CLUSTER_SEEDS": f"{first}..{first + SEEDS_PER_TEST}"}
-    run_rust_tests("--profile", "checked", "--bin", "millrace", "simulation::tests::fixed", environment=seeds)
+@pytest.mark.parametrize("seeds", RANGES)
+def test_many_seeds_of_the_cluster(seeds):
+    optimized = ["--config", "profile.dev.package.millrace.opt-level=1"]
+    environment = {"MILLRACE_CLUSTER_SEEDS": seeds}
+    run_rust_tests(*optimized, "--bin", "millrace", "simulation::tests::fixed", environment=environment)

@@ -62,6 +62,7 @@ def fetch_beside_live(connection, offsets, **fields):
     return {part["partition_index"]: part for part in tiered["partitions"]}
 
 
+@pytest.mark.long
 def test_every_fetch_returns_remote_records_beside_local_ones(cluster, bucket, shards):
     """Nothing has to last from one fetch to the next, so neither a pause nor a throttle matters."""
     node = start(cluster, bucket, shards, FEW_READS)

@@ -89,6 +89,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
+@pytest.mark.long
 def test_variables_are_trimmed_and_invalid_credentials_are_retried(cluster):
     token_file = cluster.directory / "token"
     token_file.write_text("of-file\n")

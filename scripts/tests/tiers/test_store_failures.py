@@ -59,6 +59,7 @@ def dump_remote_log_metadata(node):
     return run(*tool, "--remote-log-metadata-decoder", "--files", files).stdout
 
 
+@pytest.mark.long
 def test_a_lost_copy_is_made_again_and_a_bad_object_is_an_error_instead_of_a_gap(cluster):
     if cluster.node_type.is_kafka:
         pytest.skip("the log lines are Millrace's")

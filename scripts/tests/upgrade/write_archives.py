@@ -10,7 +10,6 @@ from confluent_kafka import Producer
 import paths
 from harness import TIMEOUT, kcat, wait_until
 from harness.commands import run_script
-from harness.earlier_releases import binary_of
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import (
     ARCHIVES,
@@ -49,12 +48,13 @@ def commit_transaction(cluster):
 @pytest.mark.parametrize("archive", [archive for archive in ARCHIVES if not archive.file.exists()], ids=str)
 def test_write(cluster, archive):
     """Records from before the restart are in segments or in the remote tier, and later ones only in the journal."""
-    if not binary_of(archive.commit).exists():
+    binary = paths.CACHE / "old-release" / archive.commit / "millrace"
+    if not binary.exists():
         run_script(paths.SCRIPTS / "install-old-release", archive.commit)
     files = cluster.directory / "files"
     (files / "bucket" if archive.is_tiered else files).mkdir(parents=True)
     node = cluster.add(settings=archive.settings(files) | EAGER_TIERING | {"cluster.id": None})
-    node.binary = binary_of(archive.commit)
+    node.binary = binary
     node.is_formatted_at_start = archive.format > LAST_SELF_FORMATTING
     if not archive.has_controller_listener:
         node.settings |= WITHOUT_CONTROLLER_LISTENER | {"listeners": f"PLAINTEXT://{node.address}"}
