@@ -19,9 +19,7 @@ UNCLEANABLE = "kafka_log_logcleanermanager_uncleanable_partitions_count"
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "remedy", ["retention", pytest.param("records", marks=LONG), pytest.param("topic", marks=LONG)]
-)
+@pytest.mark.parametrize("remedy", ["retention", "records", "topic"])
 def test_followers_stop_at_the_reserve_and_free_their_active_segments(cluster, remedy):
     leader, *followers = start(cluster, 3)
     admin = cluster.admin
@@ -167,7 +165,7 @@ def test_the_deletion_of_its_replaced_segments_does_not_repeat_a_round_that_does
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("left_bytes", [0, pytest.param(RESERVE // 4, marks=LONG)])
+@pytest.mark.parametrize("left_bytes", [0, RESERVE // 4])
 def test_compaction_resumes_after_another_process_has_filled_the_disk_during_a_round(cluster, left_bytes):
     node = start_with_distinct_keys(cluster)
     rate = "log.cleaner.io.max.bytes.per.second"
