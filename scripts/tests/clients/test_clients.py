@@ -14,7 +14,7 @@ CHECKS = {
     "kcat": ["kcat"],
     **{name: [name, f"{name}-groups", f"{name}-transactions", f"{name}-admin"] for name in LIBRARIES},
 }
-QUICK_CLIENTS = {"kcat"}
+QUICK_CLIENTS = {"franz-go"}
 
 
 @pytest.mark.parametrize(
