@@ -1,7 +1,7 @@
 # The scripts that install, build and test source this file, so that they find the same tools and share one build.
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-# scripts/install puts Go there only if the machine's own is missing or too old.
-export PATH=$scripts/.cache/go/bin:$PATH:/usr/sbin:/sbin
+# scripts/install links a toolchain there only if the machine's own is missing or too old.
+export PATH=$scripts/.cache/toolchains/bin:$PATH:/usr/sbin:/sbin
 
 # Sets the variables of the build that the system tests run. Another value of any of them makes Cargo build again.
 use_test_build() {

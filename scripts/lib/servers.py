@@ -29,16 +29,15 @@ class JvmServer(Process):
     """`arguments` are the main class, or `-jar` and the archive, and what the program takes. Its REST interface is on `port`; it is ready
     when the address `ready` answers and `port`, which can be another one, is bound."""
 
-    def __init__(self, name, directory, arguments, port=None, ready=None, java="java", class_path=paths.JARS):
+    def __init__(self, name, directory, arguments, port=None, ready=None, class_path=paths.JARS):
         super().__init__(name, directory / f"{name}.log")
         self.arguments = [str(argument) for argument in arguments]
         self.port = port
         self.ready = ready
-        self.java = java
         self.class_path = class_path
 
     def command(self):
-        return [str(self.java), *OPTIONS, "-cp", self.class_path, *self.arguments]
+        return ["java", *OPTIONS, "-cp", self.class_path, *self.arguments]
 
     def ask(self, method, path, body=None):
         """The decoded answer of the REST interface; an answer that says no raises OSError with its text."""

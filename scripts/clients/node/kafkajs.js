@@ -5,11 +5,11 @@
 
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 const assert = require('node:assert')
+const zlib = require('node:zlib')
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLevel } = require('kafkajs')
 const Batch = require('kafkajs/src/consumer/batch')
 const lz4 = require('lz4-napi')
 const snappy = require('snappyjs')
-const zstd = require('@bokuweb/zstd-wasm')
 const { readCommitted } = require('./committed')
 const { main, PATIENCE } = require('./scenario')
 const security = require('./security')
@@ -32,7 +32,7 @@ const codec = (compress, decompress) => () => ({
 })
 CompressionCodecs[CompressionTypes.Snappy] = codec(snappy.compress, unsnappy)
 CompressionCodecs[CompressionTypes.LZ4] = codec(lz4.compressFrameSync, lz4.decompressFrameSync)
-CompressionCodecs[CompressionTypes.ZSTD] = codec(zstd.compress, zstd.decompress)
+CompressionCodecs[CompressionTypes.ZSTD] = codec(zlib.zstdCompressSync, zlib.zstdDecompressSync)
 const CODECS = { none: 'None', gzip: 'GZIP', snappy: 'Snappy', lz4: 'LZ4', zstd: 'ZSTD' }
 
 const kafka = new Kafka({ brokers: [process.argv[2]], clientId: 'kafkajs', logLevel: logLevel.NOTHING, ...security.kafkajs() })
@@ -159,7 +159,7 @@ const admin = {
 // Behind the last record kafkajs itself puts the end of the partition in place of "none".
 const ofNoOffset = end => end
 
-zstd.init().then(() => main('kafkajs', {
+main('kafkajs', {
   codecs: Object.keys(CODECS), lateFetchMs: 0, ofNoOffset,
   create, produce, read, offsetAt, join, committed, transact, readCommitted, admin,
-}))
+})

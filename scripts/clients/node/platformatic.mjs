@@ -1,17 +1,8 @@
 // @platformatic/kafka: `node platformatic.mjs BOOTSTRAP [groups|transactions|admin]`. Its consumer leaves out one aborted transaction
 // of a producer and not the others, with Apache Kafka too, so another client reads what it has committed.
-// It takes zstd from Node, which has it since version 22.15.
-import zlib from 'node:zlib'
 import { Admin, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTypes, MessagesStreamFallbackModes, MessagesStreamModes, ProduceAcks, Producer } from '@platformatic/kafka'
 import { readCommitted } from './committed.js'
 import scenario from './scenario.js'
-
-// The library calls this function, which Debian 12's Node.js 18 lacks.
-Promise.withResolvers ??= () => {
-  const resolvers = {}
-  resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }))
-  return resolvers
-}
 
 const MAX_WAIT = 500
 const base = { clientId: 'platformatic', bootstrapBrokers: [process.argv[2]], retries: 5 }
@@ -133,7 +124,7 @@ const admin = {
   deleteTopic: topic => withAdmin(admin => admin.deleteTopics({ topics: [topic] })),
 }
 
-const codecs = ['none', 'gzip', 'snappy', 'lz4', ...(zlib.zstdCompressSync ? ['zstd'] : [])]
+const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 const ofNoOffset = () => -1
 const lateFetchMs = 2 * MAX_WAIT // a fetch that is under way when a rebalance begins is still delivered
 scenario.main('platformatic', { codecs, lateFetchMs, ofNoOffset, create, produce, read, offsetAt, join, committed, transact, readCommitted, admin })
