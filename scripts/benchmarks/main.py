@@ -155,7 +155,7 @@ def main() -> None:
                 page.write(name, results, measured)
                 page.update_readme()
             options.progress.clear()
-        except (Exception, pytest.skip.Exception):  # the harness skips without a loop device or a cgroup
+        except Exception, pytest.skip.Exception:  # the harness skips without a loop device or a cgroup
             traceback.print_exc()
             failed.append(name)
     if failed:

@@ -18,6 +18,6 @@ def compiled(name: str) -> Path:
     if not program.exists():
         program.parent.mkdir(parents=True, exist_ok=True)
         unfinished = program.with_suffix(f".{os.urandom(8).hex()}")  # other tests may be compiling it too
-        run("cc", *OPTIONS, "-o", unfinished, source)
+        run("gcc", "-std=c23", *OPTIONS, "-o", unfinished, source)
         unfinished.replace(program)
     return program

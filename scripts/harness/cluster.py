@@ -41,7 +41,7 @@ SETTINGS = {
 }
 
 # Their nodes are checked after each test.
-OPEN_CLUSTERS: list["Cluster"] = []
+OPEN_CLUSTERS: list[Cluster] = []
 
 
 class Cluster(Expectations):

@@ -47,7 +47,7 @@ static bool receive(double delay)
         return false;
     }
     unused = packet->next;
-    packet->next = NULL;
+    packet->next = nullptr;
     packet->due = now() + delay;
     swap_addresses(packet);
     if (oldest)
@@ -58,7 +58,7 @@ static bool receive(double delay)
     return true;
 }
 
-static void deliver_due_packets(void)
+static void deliver_due_packets()
 {
     while (oldest && oldest->due <= now()) {
         struct packet *packet = oldest;
@@ -72,7 +72,7 @@ static void deliver_due_packets(void)
 int main(int count, char **arguments)
 {
     require(count == 2, "usage: long_link SECONDS");
-    double delay = strtod(arguments[1], NULL);
+    double delay = strtod(arguments[1], nullptr);
     require(fcntl(DEVICE, F_SETFL, O_NONBLOCK) == 0, "fcntl");
     wake_up_on_time();
     for (;;) {

@@ -81,7 +81,7 @@ static void begin_write(uint64_t request, const struct fuse_write_in *range)
 }
 
 /* Returns when the next write is due. */
-static double complete_due_writes(void)
+static double complete_due_writes()
 {
     double time = now();
     double next_due = INFINITY;
@@ -158,10 +158,10 @@ static void serve(const struct fuse_in_header *header)
         break;
     case FUSE_RELEASE:
     case FUSE_DESTROY:
-        reply(request, 0, NULL, 0);
+        reply(request, 0, nullptr, 0);
         break;
     default:
-        reply(request, ENOSYS, NULL, 0);
+        reply(request, ENOSYS, nullptr, 0);
     }
 }
 
@@ -175,18 +175,18 @@ static void mount_fuse(const char *mount_point)
 }
 
 /* The last process of a mount namespace unmounts its file systems as it exits. This one would then wait for itself, for ever. */
-static void leave_all_mounts(void)
+static void leave_all_mounts()
 {
     require(unshare(CLONE_NEWNS) == 0, "unshare");
-    require(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0, "making the mounts private");
+    require(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0, "making the mounts private");
     require(umount2("/", MNT_DETACH) == 0, "detaching the mounts");
 }
 
 int main(int count, char **arguments)
 {
     require(count == 3, "usage: slow_volume MOUNT_POINT BYTES");
-    volume_bytes = strtoull(arguments[2], NULL, 10);
-    control = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, STDIN_FILENO, 0);
+    volume_bytes = strtoull(arguments[2], nullptr, 10);
+    control = mmap(nullptr, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, STDIN_FILENO, 0);
     pages = calloc(volume_bytes / PAGE_BYTES + 1, sizeof *pages);
     require(control != MAP_FAILED && pages, "mapping memory");
     srand48(getpid());

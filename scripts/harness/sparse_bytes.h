@@ -5,7 +5,7 @@
 
 enum { PAGE_BYTES = 4096, LINE_BYTES = 64, LINES_PER_PAGE = PAGE_BYTES / LINE_BYTES };
 
-/* Bit N of the mask says whether line N is stored. A page that was never written is NULL. */
+/* Bit N of the mask says whether line N is stored. A page that was never written is nullptr. */
 struct page {
     uint64_t mask;
     char lines[];

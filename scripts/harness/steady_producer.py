@@ -51,7 +51,7 @@ class SteadyProducer:
             responds = self._pipe.poll(RESPONSE_TIMEOUT_SECONDS)
             assert responds, f"the steady producer has had no response for {RESPONSE_TIMEOUT_SECONDS} s"
             return self._pipe.recv()
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             raise AssertionError("the steady producer has failed; see its output") from None
 
     def stop(self) -> None:

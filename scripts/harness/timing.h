@@ -2,7 +2,6 @@
 #include <math.h>
 #include <poll.h>
 #include <sched.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -16,7 +15,7 @@ static inline void require(bool has_succeeded, const char *step)
     }
 }
 
-static inline double now(void)
+static inline double now()
 {
     struct timespec time;
     clock_gettime(CLOCK_MONOTONIC, &time);
@@ -24,7 +23,7 @@ static inline double now(void)
 }
 
 /* A real device does not wait for a core. Without the right to this priority, the simulation is only less exact. */
-static inline void wake_up_on_time(void)
+static inline void wake_up_on_time()
 {
     prctl(PR_SET_TIMERSLACK, 1);
     sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1});
@@ -36,10 +35,10 @@ static inline void wait_for_input(int descriptor, double deadline)
     struct pollfd input = {.fd = descriptor, .events = POLLIN};
     double seconds = deadline - now();
     if (isinf(seconds)) {
-        ppoll(&input, 1, NULL, NULL);
+        ppoll(&input, 1, nullptr, nullptr);
     } else if (seconds > 0) {
         time_t whole_seconds = seconds;
         struct timespec timeout = {whole_seconds, (seconds - whole_seconds) * 1e9};
-        ppoll(&input, 1, &timeout, NULL);
+        ppoll(&input, 1, &timeout, nullptr);
     }
 }

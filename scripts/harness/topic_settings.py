@@ -4,7 +4,7 @@ import gzip
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TypedDict, TypeVar, Unpack
+from typing import TypedDict, Unpack
 
 import google_crc32c
 
@@ -28,8 +28,6 @@ EAGER = {
 }
 # Every batch gets a segment of its own.
 SINGLE_BATCHES = {"segment.index.bytes": 12}
-
-T = TypeVar("T")
 
 
 class Layout(TypedDict, total=False):
@@ -87,7 +85,7 @@ class Topic:
         return self.node.log_lines(rf"compacted.*\b{self.name}-0\b")
 
 
-def from_each_source(
+def from_each_source[T](
     cluster: Cluster,
     names: tuple[str, str],
     values: Sequence[T],
@@ -127,7 +125,7 @@ def _wait_for_metadata(cluster: Cluster) -> None:
     cluster.admin.create_topic(f"barrier-{time.monotonic_ns()}", assignment=assignment)
 
 
-def eventually(condition: Callable[[], T | None], what: str) -> T:
+def eventually[T](condition: Callable[[], T | None], what: str) -> T:
     return wait_until(condition, what, backoff=POLL_SECONDS)
 
 

@@ -4,7 +4,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Self, TypeVar
+from typing import Self
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
@@ -22,8 +22,6 @@ COORDINATOR_ERRORS = (
     KafkaError.COORDINATOR_NOT_AVAILABLE,
     KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
 )
-
-T = TypeVar("T")
 
 
 class TransactionalLoad:
@@ -134,7 +132,7 @@ def committed_offset(client_config: Fields, group: str, topic: str) -> TopicPart
         return _retry(lambda: consumer.committed([TopicPartition(topic, 0)], CALL_TIMEOUT))[0]
 
 
-def _retry(call: Callable[[], T]) -> T:
+def _retry[T](call: Callable[[], T]) -> T:
     deadline = time.monotonic() + CALL_TIMEOUT
     while True:
         try:

@@ -3,21 +3,19 @@
 import threading
 import time
 from collections.abc import Callable
-from typing import Self, TypeVar
+from typing import Self
 
 # Seconds for what is sure to happen, on a busy machine.
 TIMEOUT = 120.0
 # Each raises when waiting has become pointless: a node has died, or a background step has failed.
 WATCHDOGS: list[Callable[[], None]] = []
 
-T = TypeVar("T")
-
 
 class WaitTimeoutError(AssertionError):
     pass
 
 
-def wait_until(
+def wait_until[T](
     condition: Callable[[], T | None],
     what: str,
     timeout: float = TIMEOUT,

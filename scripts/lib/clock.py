@@ -9,7 +9,7 @@ SOURCE = pathlib.Path(__file__).parent / "clock_jump.c"
 
 def build(directory: pathlib.Path) -> pathlib.Path:
     library = directory / "clock_jump.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", library, SOURCE, "-ldl"], check=True)
+    subprocess.run(["gcc", "-std=c23", "-shared", "-fPIC", "-O1", "-o", library, SOURCE, "-ldl"], check=True)
     return library
 
 

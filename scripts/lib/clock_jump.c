@@ -14,7 +14,7 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     if (result != 0 || (clock != CLOCK_REALTIME && clock != CLOCK_REALTIME_COARSE))
         return result;
     const char *path = getenv("CLOCK_AHEAD");
-    FILE *file = path ? fopen(path, "r") : NULL;
+    FILE *file = path ? fopen(path, "r") : nullptr;
     long ahead = 0;
     if (file) {
         if (fscanf(file, "%ld", &ahead) != 1)

@@ -71,7 +71,7 @@ def _count_load(name: str, arguments: argparse.Namespace, has_tracepoints: bool)
         counts = measurement.count_under_callgrind(name, load)
         if has_tracepoints:
             counts.figures.update(measurement.count_on_io_uring(name, load).figures)
-    except (AssertionError, OSError):
+    except AssertionError, OSError:
         traceback.print_exc()
         return [f"the load did not complete; the nodes' logs are in {measurement.directory_of(name)}"]
     before = read_baseline(arguments.baseline).get(name, NO_COUNTS)

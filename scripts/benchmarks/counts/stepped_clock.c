@@ -22,10 +22,10 @@ static int (*real_clock_nanosleep)(clockid_t, int, const struct timespec *, stru
 static int (*real_ppoll)(struct pollfd *, nfds_t, const struct timespec *, const sigset_t *);
 static long (*real_syscall)(long, ...);
 
-__attribute__((constructor)) static void map_clock(void)
+[[gnu::constructor]] static void map_clock()
 {
     int file = open(getenv("STEPPED_CLOCK"), O_RDONLY);
-    stepped_nanos = mmap(NULL, sizeof *stepped_nanos, PROT_READ, MAP_SHARED, file, 0);
+    stepped_nanos = mmap(nullptr, sizeof *stepped_nanos, PROT_READ, MAP_SHARED, file, 0);
     if (stepped_nanos == MAP_FAILED)
         abort();
     close(file);
@@ -46,7 +46,7 @@ static struct timespec from_nanos(int64_t nanos)
 }
 
 /* Each reading adds a little time, so that time slices end, and so does a loop that waits for the clock to move. */
-static int64_t read_stepped_clock(void)
+static int64_t read_stepped_clock()
 {
     static _Atomic int64_t readings;
     return *stepped_nanos + ++readings * NANOS_PER_READING;
@@ -67,7 +67,7 @@ int clock_nanosleep(clockid_t clock, int flags, const struct timespec *duration,
     int64_t end = *stepped_nanos + to_nanos(duration);
     int error;
     do
-        error = real_clock_nanosleep(clock, flags, duration, is_stepped ? NULL : remaining);
+        error = real_clock_nanosleep(clock, flags, duration, is_stepped ? nullptr : remaining);
     while (is_stepped && *stepped_nanos < end);
     return error;
 }

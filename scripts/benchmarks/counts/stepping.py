@@ -32,7 +32,20 @@ class Stepper:
         self._clock, library = directory / "clock", directory / "stepped_clock.so"
         self._clock.touch()
         self._set_clock(0)
-        run("cc", "-shared", "-fPIC", "-O2", "-Wall", "-Wextra", "-Werror", "-o", library, CLOCK_SOURCE, "-ldl")
+        run(
+            "gcc",
+            "-std=c23",
+            "-shared",
+            "-fPIC",
+            "-O2",
+            "-Wall",
+            "-Wextra",
+            "-Werror",
+            "-o",
+            library,
+            CLOCK_SOURCE,
+            "-ldl",
+        )
         for node in nodes:
             node.prefix = ["env", f"LD_PRELOAD={library}", f"STEPPED_CLOCK={self._clock}", *node.prefix]
 
@@ -94,6 +107,6 @@ def _sleeping_threads(pid: int) -> list[bytes] | None:
             if b"(sleeping)" not in status:
                 return None
             switches.append(status.partition(b"voluntary_ctxt_switches")[2])
-    except (FileNotFoundError, ProcessLookupError):  # the thread has just ended
+    except FileNotFoundError, ProcessLookupError:  # the thread has just ended
         return None
     return switches

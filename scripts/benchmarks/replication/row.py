@@ -28,7 +28,7 @@ class Row(abc.ABC):
     seconds: int = 5
 
     @abc.abstractmethod
-    def measure(self, site: "Site") -> Fields:
+    def measure(self, site: Site) -> Fields:
         """Adds the nodes, starts them and applies the load."""
 
 

@@ -58,10 +58,10 @@ def parse_row_arguments(
     return arguments
 
 
-def measure_row(
+def measure_row[RowType: runner.AnyRow](
     name: str,
-    measure_run: runner.Measure[runner.RowType],
-    row: runner.RowType,
+    measure_run: runner.Measure[RowType],
+    row: RowType,
     file_system: str,
     arguments: argparse.Namespace,
 ) -> None:

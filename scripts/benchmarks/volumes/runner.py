@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 import pytest
 
@@ -43,11 +43,8 @@ class AnyRow(Protocol):
     def seconds(self) -> int: ...
 
 
-RowType = TypeVar("RowType", bound=AnyRow)
-
-
 @dataclasses.dataclass(frozen=True)
-class Run(Generic[RowType]):
+class Run[RowType: AnyRow]:
     row: RowType
     file_system: str
     binary: Path
@@ -56,10 +53,12 @@ class Run(Generic[RowType]):
 
 # It gets a cluster without nodes, and a stack for what must outlast the nodes, such as their link. Its result has at
 # least "figures" and "cores".
-Measure = Callable[[Run[RowType], Cluster, contextlib.ExitStack], Fields]
+type Measure[RowType: AnyRow] = Callable[[Run[RowType], Cluster, contextlib.ExitStack], Fields]
 
 
-def repeat_for_page(name: str, measure: Measure[RowType], run: Run[RowType], options: Options) -> Fields:
+def repeat_for_page[RowType: AnyRow](
+    name: str, measure: Measure[RowType], run: Run[RowType], options: Options
+) -> Fields:
     measure_row = partial(repeat, name, measure, run, options.long_runs, options.other_build)
     # Saved runs would not alternate with those of the other build.
     part = f"{name} on {run.file_system}"
@@ -67,7 +66,7 @@ def repeat_for_page(name: str, measure: Measure[RowType], run: Run[RowType], opt
     return {"row": name, "file_system": run.file_system, "runs": measured}
 
 
-def repeat(
+def repeat[RowType: AnyRow](
     name: str, measure: Measure[RowType], run: Run[RowType], runs: int, other_build: Path | None
 ) -> list[Fields]:
     """Another build takes its turns too. Its figures are printed, and not returned."""
@@ -108,7 +107,7 @@ def report_of(generator: subprocess.Popen[bytes]) -> Fields:
     return result
 
 
-def _measure_in_namespaces(measure: Measure[RowType], run: Run[RowType]) -> Fields:
+def _measure_in_namespaces[RowType: AnyRow](measure: Measure[RowType], run: Run[RowType]) -> Fields:
     directory = reclaim_directory("benchmark-volumes")
     try:
         (directory / REQUEST_FILE).write_bytes(pickle.dumps((measure, run)))
@@ -120,7 +119,7 @@ def _measure_in_namespaces(measure: Measure[RowType], run: Run[RowType]) -> Fiel
         shutil.rmtree(directory)
 
 
-def _measure_and_check(measure: Measure[RowType], run: Run[RowType], directory: Path) -> Fields:
+def _measure_and_check[RowType: AnyRow](measure: Measure[RowType], run: Run[RowType], directory: Path) -> Fields:
     with contextlib.ExitStack() as cleanup, Cluster(directory) as cluster:
         try:
             result = measure(run, cluster, cleanup)

@@ -5,7 +5,7 @@ import re
 import shutil
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 import pytest
 
@@ -23,8 +23,6 @@ HAS_FAILED = pytest.StashKey[bool]()
 NODE_TYPES = {"millrace": Node, "kafka": KafkaNode}
 MAX_DIRECTORY_NAME = 100
 
-C = TypeVar("C", bound=Cluster)
-
 
 class ClusterFactory:
     """Makes clusters without nodes, which end with its fixture. The first one has the fixture's directory."""
@@ -36,7 +34,7 @@ class ClusterFactory:
         self._cleanup = cleanup
         self._count = 0
 
-    def __call__(self, cluster_type: type[C] | None = None, node_type: type[Node] | None = None) -> C:
+    def __call__[C: Cluster](self, cluster_type: type[C] | None = None, node_type: type[Node] | None = None) -> C:
         self._count += 1
         directory = self._directory if self._count == 1 else self._directory / f"cluster-{self._count}"
         directory.mkdir(exist_ok=True)
@@ -104,7 +102,7 @@ def own_scripts() -> Iterator[OwnScripts]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call() -> Generator[None, None, None]:
+def pytest_runtest_call() -> Generator[None]:
     """Checks the nodes after a failure too, since a crash is its likely cause."""
     try:
         return (yield)

@@ -112,7 +112,7 @@ def compare_use(pair, mechanism):
     compare_authentication(pair, "a token", logins)
     compare_authentication(pair, "a token as a user", [dataclasses.replace(one, is_delegated=False) for one in logins])
     compare_authentication(pair, "a wrong HMAC", [dataclasses.replace(one, password="wrong") for one in logins])
-    pair.connect_like(list(map(caller, pair.clusters, logins)), "alice, with a token")
+    pair.connect_like(list(map(caller, pair.clusters, logins, strict=True)), "alice, with a token")
     pair.ask("Metadata", 12, {"topics": [{"name": "of-alice"}], "include_topic_authorized_operations": True})
     compare_every_api(pair)
     pair.become(ALICE)
@@ -127,7 +127,7 @@ def compare_authentication(pair, what, logins):
             response = connection.authenticate(login)
         return error_codes(response), response["error_message"], round(response["session_lifetime_ms"] / HOUR_MS)
 
-    pair.equal("SaslAuthenticate", 2, what, map(outcome, pair.clusters, logins))
+    pair.equal("SaslAuthenticate", 2, what, map(outcome, pair.clusters, logins, strict=True))
 
 
 def compare_without_sasl(pair):

@@ -23,7 +23,7 @@ class CommandLine:
         self.options = options
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(home), **variables}
 
-    def with_options(self, options: str, **variables: str) -> "CommandLine":
+    def with_options(self, options: str, **variables: str) -> CommandLine:
         return CommandLine(self.home, options, **variables)
 
     def command(self, line: str) -> list[str]:

@@ -135,7 +135,7 @@ def main():
                 Session(bootstrap, f"librdkafka-{number}", recorder, limit).run(pace, chance)
             # Fenced, or the transaction has to be aborted, which the next session does. A fatal error that
             # confluent-kafka raises between two delivery callbacks arrives as a SystemError.
-            except (KafkaException, SystemError):
+            except KafkaException, SystemError:
                 pace.pause(0.1)
 
     def fail(failure):

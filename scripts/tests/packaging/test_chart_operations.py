@@ -148,7 +148,7 @@ def test_a_hook_keeps_the_quorum_in_an_upgrade_and_hooks_take_turns(release):
         def is_serving(pod):
             try:
                 return http_client.request(f"{pod['status']['podIP']}:{HTTP_PORT}", "/readyz", timeout=2).status == 200
-            except (KeyError, OSError):
+            except KeyError, OSError:
                 return False
 
         def are_all_replaced():

@@ -3,7 +3,6 @@
 import hmac
 import json
 import time
-import typing
 from collections.abc import Mapping
 
 from cryptography.hazmat.primitives import hashes
@@ -11,9 +10,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, paddin
 
 from web_tokens import AUDIENCE, ISSUER, encoded
 
-Key: typing.TypeAlias = (
-    rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey | ed25519.Ed25519PrivateKey | ed448.Ed448PrivateKey | bytes
-)
+type Key = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey | ed25519.Ed25519PrivateKey | ed448.Ed448PrivateKey | bytes
 Members = Mapping[str, object]
 # The value of a member that is left out; None is JSON's null.
 ABSENT = object()
