@@ -27,6 +27,6 @@ def test_many_seeds_of_a_crate(crate, example, seeds):
 
 @pytest.mark.parametrize("seeds", RANGES)
 def test_many_seeds_of_the_cluster(seeds):
-    optimized = ["--config", "profile.dev.package.millrace.opt-level=1"]
+    optimized = ["--config", "scripts/lib/optimized.toml"]
     environment = {"MILLRACE_CLUSTER_SEEDS": seeds}
     run_rust_tests(*optimized, "--bin", "millrace", "simulation::tests::fixed", environment=environment)

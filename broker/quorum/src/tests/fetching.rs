@@ -212,12 +212,12 @@ fn a_log_that_names_its_voters_needs_no_formatting_to_find_others() {
     let (control, _published) = start_with(options(directory.path())).unwrap();
     control.stop();
     let led_alone = start_with(with_others(cluster_options(directory.path(), 9093)));
-    assert_matches!(
+    assert!(matches!(
         led_alone,
         Err(ControlError::InitialQuorum(
             InitialQuorumError::HasOwnCluster
         ))
-    );
+    ));
     let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     control.stop();
     let (control, _published) =
