@@ -7,6 +7,8 @@ import paths
 from harness.commands import run
 
 BUILD_AND_RUN_SECONDS = 3600
+# A long test builds as `scripts/tests/run --long` does, so that it does not replace the broker under test.
+OPTIMIZED = ("--config", "scripts/lib/optimized.toml")
 
 
 def run_rust_tests(*arguments: str, environment: Mapping[str, str] | None = None) -> None:

@@ -1,6 +1,6 @@
-# Runs the steps of scripts/test and scripts/release, and prints their results. `passed` may name the file of --passed.
-readonly failed_status=1 skipped_status=77 no_tests_status=5
-allows_skips=true continues=false has_failed=false passed= summary=
+# Runs the steps of scripts/test and scripts/release, and prints their results.
+readonly failed_status=1 skipped_status=77
+allows_skips=true continues=false has_failed=false summary=
 
 # step NAME COMMAND...: a failure ends the script, unless `continues` is set and a test has failed.
 step() {
@@ -18,14 +18,6 @@ step() {
     fi
     [ $status != $skipped_status ] || $allows_skips || echo "tests were skipped, which this run does not allow"
     summary+=$(printf '%6d s  %s: %s' $((SECONDS - began)) "$name" "$result")$'\n'
-}
-
-# system_tests PYTEST_OPTION...
-system_tests() {
-    local status=0
-    scripts/tests/run scripts/tests -q ${passed:+"--passed=$passed"} "$@" || status=$?
-    # All of them may have passed before.
-    [ $status = $no_tests_status ] && [ -n "$passed" ] || return $status
 }
 
 finish() {

@@ -3,7 +3,7 @@
 import pytest
 
 from harness import run
-from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
+from harness.cargo import BUILD_AND_RUN_SECONDS, OPTIMIZED, run_rust_tests
 
 
 @pytest.mark.long
@@ -23,4 +23,4 @@ def test_a_full_disk_and_one_without_direct_io():
         probe = run("unshare", *options, "mount", "-t", file_system, "probe", "/mnt", status=None)
         if probe.returncode != 0:
             pytest.skip(f"cannot mount a file system: {probe.stderr.strip()}")
-    run_rust_tests("--test", "log", "--test", "binary", "--", "--ignored")
+    run_rust_tests(*OPTIMIZED, "--test", "log", "--test", "binary", "--", "--ignored")

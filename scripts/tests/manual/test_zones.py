@@ -123,7 +123,7 @@ def test_a_librdkafka_producer_stays_in_its_zone_only_if_it_chooses_the_partitio
         assert shares(brokers, "bytesin", lambda names=names: produce(with_defaults, names["partitions"])) == only(zone)
 
 
-@pytest.mark.needs("java")
+@pytest.mark.long
 def test_java_clients_stay_in_their_zone(cluster, brokers, directory):
     zone = ZONES[1]
     producer_block, _ = blocks("Keep producers in their zone", PAGE)

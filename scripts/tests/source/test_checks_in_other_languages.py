@@ -4,7 +4,7 @@ import pytest
 
 import paths
 from harness import run
-from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
+from harness.cargo import BUILD_AND_RUN_SECONDS, OPTIMIZED, run_rust_tests
 
 
 @pytest.mark.long
@@ -29,4 +29,4 @@ def test_kafkas_classes_reach_our_state_from_our_metadata_records(directory):
 @pytest.mark.alone
 @pytest.mark.timeout(BUILD_AND_RUN_SECONDS)
 def test_hostile_requests_to_a_secured_node():
-    run_rust_tests("--test", "hostile", environment={"HOSTILE_SECURED": "1"})
+    run_rust_tests(*OPTIMIZED, "--test", "hostile", environment={"HOSTILE_SECURED": "1"})

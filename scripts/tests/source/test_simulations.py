@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.cargo import BUILD_AND_RUN_SECONDS, run_rust_tests
+from harness.cargo import BUILD_AND_RUN_SECONDS, OPTIMIZED, run_rust_tests
 from harness.commands import run_script
 
 SEEDS, SEEDS_OF_LONG_TESTS, SEEDS_PER_TEST = 10_000, 2000, 1000
@@ -27,6 +27,5 @@ def test_many_seeds_of_a_crate(crate, example, seeds):
 
 @pytest.mark.parametrize("seeds", RANGES)
 def test_many_seeds_of_the_cluster(seeds):
-    optimized = ["--config", "scripts/lib/optimized.toml"]
     environment = {"MILLRACE_CLUSTER_SEEDS": seeds}
-    run_rust_tests(*optimized, "--bin", "millrace", "simulation::tests::fixed", environment=environment)
+    run_rust_tests(*OPTIMIZED, "--bin", "millrace", "simulation::tests::fixed", environment=environment)
