@@ -1,7 +1,7 @@
 """The Rust tests that `cargo test` alone does not run."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import paths
 from harness.commands import run
@@ -11,8 +11,8 @@ BUILD_AND_RUN_SECONDS = 3600
 OPTIMIZED = ("--config", "scripts/lib/optimized.toml")
 
 
-def run_rust_tests(*arguments: str, environment: Mapping[str, str] | None = None) -> None:
+def run_rust_tests(*arguments: str, environment: Mapping[str, str] | None = None, launcher: Sequence[str] = ()) -> None:
     """Fails if the arguments select no test."""
-    command = ["cargo", "test", "--workspace", *arguments]
+    command = [*launcher, "cargo", "test", "--workspace", *arguments]
     output = run(*command, environment=environment, timeout=BUILD_AND_RUN_SECONDS, directory=paths.ROOT).stdout
     assert re.search(r"^test result: ok\. [1-9]", output, re.MULTILINE), f"no test ran: {output}"

@@ -16,7 +16,7 @@ from tests.packaging.helm_chart import CHART, HELM, NAMESPACE, RELEASE
 
 ON_KUBERNETES = [
     pytest.mark.isolated,
-    pytest.mark.alone,
+    pytest.mark.early,
     pytest.mark.needs("helm", "kubernetes", "network", "rootfs"),
     pytest.mark.timeout(1800),
 ]

@@ -6,6 +6,8 @@ from harness.cargo import BUILD_AND_RUN_SECONDS, OPTIMIZED, run_rust_tests
 from harness.commands import run_script
 
 SEEDS, SEEDS_OF_LONG_TESTS, SEEDS_PER_TEST = 10_000, 2000, 1000
+# Their time is simulated, so they can take the CPU time that other tests leave.
+IDLE_PRIORITY = ("nice", "-n", "19")
 RANGES = [
     pytest.param(
         f"{first}..{first + SEEDS_PER_TEST}",
@@ -15,17 +17,17 @@ RANGES = [
     for first in range(0, SEEDS, SEEDS_PER_TEST)
 ]
 
-# The build and the simulations use every core.
-pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(BUILD_AND_RUN_SECONDS)]
+pytestmark = [pytest.mark.long, pytest.mark.early, pytest.mark.timeout(BUILD_AND_RUN_SECONDS)]
 
 
 @pytest.mark.parametrize("seeds", RANGES)
 @pytest.mark.parametrize(("crate", "example"), [("storage", "simulate"), ("raft", "simulate_cluster")])
 def test_many_seeds_of_a_crate(crate, example, seeds):
-    run_script("cargo", "run", "-p", f"millrace-{crate}", "--example", example, "--", "--seeds", seeds)
+    run_script(*IDLE_PRIORITY, "cargo", "run", "-p", f"millrace-{crate}", "--example", example, "--", "--seeds", seeds)
 
 
 @pytest.mark.parametrize("seeds", RANGES)
 def test_many_seeds_of_the_cluster(seeds):
     environment = {"MILLRACE_CLUSTER_SEEDS": seeds}
-    run_rust_tests(*OPTIMIZED, "--bin", "millrace", "simulation::tests::fixed", environment=environment)
+    selection = ["--bin", "millrace", "simulation::tests::fixed"]
+    run_rust_tests(*OPTIMIZED, *selection, environment=environment, launcher=IDLE_PRIORITY)
