@@ -29,6 +29,7 @@ def replicate(cluster, topic, leader):
     wait_until(lambda: not error_codes(admin.call("Produce", 9, request)), f"all replicas of {topic} have a record")
 
 
+@pytest.mark.long
 def test_a_broker_joins_kafka_forwards_requests_and_replicates_both_ways(cluster):
     cluster.add(node_type=KafkaNode)
     cluster.start()
@@ -52,6 +53,7 @@ def check_status_command(cluster):
     assert with_outdated_keytab.returncode != 0 and BOB in with_outdated_keytab.stderr
 
 
+@pytest.mark.long
 def test_nodes_connect_again_after_their_tickets_have_expired(new_cluster):
     with running_kdc(new_cluster, CLOCK_SKEW_SECONDS) as cluster:
         cluster.kdc.administer(REALM, f'modprinc -maxlife "{TICKET_SECONDS} seconds" {BROKER_PRINCIPAL}')

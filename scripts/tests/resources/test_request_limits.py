@@ -60,6 +60,7 @@ def test_topics_that_wait_for_the_controller_are_bounded_and_created_by_a_retry(
     wait_until(lambda: not error_codes(cluster.admin.call("Metadata", 4, request)), "the retry creates the topic")
 
 
+@pytest.mark.long
 @with_shards
 def test_a_group_has_any_number_of_pending_members(cluster, shards):
     [node] = cluster.start(shards=shards)

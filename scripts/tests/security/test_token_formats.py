@@ -4,6 +4,8 @@ Each is one broker with a listener for each configuration, and the same clients 
 
 import dataclasses
 
+import pytest
+
 from harness import KafkaNode, Node
 from tests.security import key_cases, token_cases
 from tests.security.format_cases import Files
@@ -23,6 +25,7 @@ def results_of(cluster, listeners):
     return [Result(each, log) for each in found]
 
 
+@pytest.mark.long
 def test_tokens_and_keys_are_validated_as_by_kafka(new_cluster, directory):
     files = Files(directory / "files")
     tokens, keys = token_cases.tokens(files), key_cases.keys(files)

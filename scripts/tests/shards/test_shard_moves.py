@@ -110,6 +110,7 @@ def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> 
             call("EndTxn", producer | {"committed": True})
 
 
+@pytest.mark.long
 def test_a_config_change_reaches_a_replica_that_is_moving(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """There are many partitions, since the next move of a replica would correct its config."""
     monkeypatch.setenv("TEST_SHARD_MOVES_MS", "1")
