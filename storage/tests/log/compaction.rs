@@ -522,6 +522,43 @@ fn nothing_beyond_the_last_stable_offset_is_touched() {
     );
 }
 
+/// A later round can leave a segment and a transaction index of the same sizes, while the snapshot describes the former ones.
+#[test]
+fn another_transaction_index_of_the_same_size_is_no_corruption() {
+    let dir = tempfile::tempdir().unwrap();
+    let abort = Marker {
+        producer_id: 6,
+        producer_epoch: 0,
+        end: TransactionEnd {
+            committed: false,
+            coordinator_epoch: 0,
+        },
+        bumps_epoch: false,
+    };
+    let setup = Setup::default;
+    run(dir.path(), setup(), async |Broker { store, .. }| {
+        let log = open(&store).await;
+        append_durably(&store, &log, &batch(&[(1, Some(1))], transactional(6, 0))).await;
+        log.append(ended(&abort), 0).unwrap();
+        fill(&store, &log, 1, 60).await;
+        settle().await;
+        round(&store, &log, NOW, LIMITS).await.unwrap();
+        fill(&store, &log, 2, 60).await;
+        settle().await;
+        store.close().await.unwrap();
+    });
+    let path = dir.path().join(format!("topic7-0/{:020}.txnindex", 0));
+    let mut entry = std::fs::read(&path).unwrap();
+    *entry.last_mut().unwrap() += 1; // its last stable offset
+    std::fs::write(&path, entry).unwrap();
+    run(dir.path(), setup(), async |Broker { store, .. }| {
+        let log = open(&store).await;
+        let aborted = log.aborted_transactions(0, 2).await.unwrap();
+        assert_matches!(aborted[..], [only] if (only.producer_id, only.last_offset) == (6, 1));
+        round(&store, &log, NOW, LIMITS).await.unwrap();
+    });
+}
+
 /// A copy of the directory as a crash at some step of a swap leaves it.
 fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();

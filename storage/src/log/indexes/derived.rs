@@ -15,7 +15,7 @@ pub struct DerivedFiles {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedFile {
     pub base_offset: i64,
-    /// Another size means that compaction has replaced the segment since.
+    /// Another size means that compaction has replaced the segment since. The same size does not rule that out.
     pub segment_bytes: u64,
     pub digest: Digest,
 }

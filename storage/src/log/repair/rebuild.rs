@@ -110,7 +110,14 @@ impl Rebuild<'_> {
             },
             is_index_lost,
             is_aborted_lost: match expected {
-                Some(expected) => file_bytes != Some(expected.bytes),
+                Some(expected) if file_bytes != Some(expected.bytes) => true,
+                // Compaction may have replaced both files with others of the same sizes since the snapshot. That cannot
+                // be told from corruption, but a rebuild is right for either.
+                Some(expected) if base_offset < self.offsets.gaps_below => {
+                    let stored = ring.read_file_if_there(&aborted)?.unwrap_or_default();
+                    !expected.matches(Digest::of(&stored))
+                }
+                Some(_) => false,
                 None => file_bytes.is_none() && may_have_existed,
             },
         })
