@@ -24,8 +24,7 @@ VERSIONS = ["5.10", "6.1"]
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 # The program `flood` reads the error code of this version.
 FLOOD_PRODUCE_VERSION = 3
-# The first producers go on sending until the last has its response, which takes longer than a shortage of 60 s.
-OVERLOAD = "-producers 1000 -consumers 500 -responses 1"
+OVERLOAD = "-producers 1000 -consumers 500 -responses 2"
 
 
 @pytest.mark.parametrize("version", VERSIONS)

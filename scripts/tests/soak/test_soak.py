@@ -186,7 +186,7 @@ def test_the_workload_keeps_its_accounts_and_leaves_all_that_must_expire(cluster
     [
         pytest.param(MINUTES, id="minutes", marks=[pytest.mark.long, pytest.mark.early]),
         pytest.param(
-            QUARTER_HOUR, id="quarter-hour", marks=[pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1800)]
+            QUARTER_HOUR, id="quarter-hour", marks=[pytest.mark.long, pytest.mark.early, pytest.mark.timeout(1800)]
         ),
         pytest.param(HOUR, id="hour", marks=[pytest.mark.on_demand, pytest.mark.alone, pytest.mark.timeout(4800)]),
     ],
