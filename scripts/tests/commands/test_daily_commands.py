@@ -52,6 +52,7 @@ def summary(shell, group, *columns):
     return tuple(row[column] for column in columns)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_a_partition_without_a_commit_lags_by_all_of_its_records(cluster, protocol):
     shell = start(cluster, 3)

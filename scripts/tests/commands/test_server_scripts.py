@@ -69,6 +69,7 @@ def start_bystanders(scripts, node):
     return clients, subprocess.Popen(command, executable="/bin/sh")
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_daemons_are_stopped_by_id_by_role_or_all_and_no_other_process_is_signalled(scripts, new_cluster, directory):
     cluster = new_cluster(node_type=Node)

@@ -126,6 +126,7 @@ def test_a_frozen_disk_with_the_only_replicas_stays_online(cluster, disk):
         assert len(described["results"]) == 2 and not error_codes(described), "the directory is offline"
 
 
+@pytest.mark.long
 def test_a_round_of_compaction_in_a_directory_that_goes_offline_frees_the_cleaner(cluster, disk):
     cluster.expect_errors(*error_lines.HUNG_DISK)
     cluster.add(node_type=Node)

@@ -98,6 +98,7 @@ def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     wait_until(lambda: leader.log_lines("copied records that this replica lacked.*from=3 to=9"), "the copy is logged")
 
 
+@pytest.mark.long
 def test_a_crashed_leader_does_not_wait_for_a_replica_without_files(cluster: Cluster) -> None:
     cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
     leader, shorter, longer = crash_last_replica(cluster)
@@ -125,6 +126,7 @@ def test_a_crashed_leader_waits_for_a_replica_whose_records_can_be_recovered(clu
     wait_until(lambda: consume(leader) == VALUES, "all records are served")
 
 
+@pytest.mark.long
 def test_no_client_quota_applies_to_the_copy(cluster: Cluster) -> None:
     leader, *followers = crash_last_replica(cluster)
     entity = [{"entity_type": "client-id", "entity_name": None}]

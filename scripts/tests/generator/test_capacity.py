@@ -30,6 +30,7 @@ def assert_all_received(report):
     assert not report["complaints"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "options",
     [

@@ -277,6 +277,7 @@ def test_three_replicas_serve_the_committed_records_and_end_equal(cluster, fault
         assert len({logs.stored(broker, index) for broker in cluster.brokers}) == 1, fault
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("faults", "shards"), MATRIX)
 def test_the_only_replica_rebuilds_the_file_or_names_it(cluster, faults, shards):
     logs = Logs(cluster, faults, shards, replicas=1)

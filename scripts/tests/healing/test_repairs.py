@@ -179,6 +179,7 @@ def test_the_former_copy_returns_if_the_leader_dies_during_the_copy(cluster, sha
     assert read_end(corrupt) == RECORDS
 
 
+@pytest.mark.long
 def test_the_current_former_copy_returns_although_an_older_one_is_longer(cluster, shards):
     def produce(node: Node, value: bytes, count: int, acks: int) -> None:
         with node.connect() as connection:
@@ -311,6 +312,7 @@ def start_compacted(cluster: Cluster, shards: int, replicas: int = 2) -> list[No
     return nodes
 
 
+@pytest.mark.long
 def test_a_rescan_does_not_take_corruption_for_a_gap(cluster, shards):
     corrupt, other = start_compacted(cluster, shards)
     flip(segments(corrupt)[0], 2 * BATCH_BYTES + 500)
@@ -341,6 +343,7 @@ def test_no_replica_is_set_aside_for_a_corrupt_leader(cluster, shards):
     wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "both are in sync")
 
 
+@pytest.mark.long
 def test_a_truncation_keeps_the_records_after_a_corrupt_batch(cluster, shards):
     """The other replica has lost one of them."""
     records = RECORDS + 8

@@ -81,6 +81,7 @@ def test_the_status_reports_the_corruption_and_no_outage(cluster, shards):
     assert "1 partition of t" in problems(intact, "warning")["corrupt_replicas"]
 
 
+@pytest.mark.long
 def test_a_corrupt_follower_on_a_full_disk_lets_no_other_replica_stop(cluster, shards):
     cluster.add(CONTROLLER)
     cluster.expect_errors(*error_lines.CORRUPT_REPLICA, *error_lines.FULL_DISK)

@@ -79,6 +79,7 @@ def short_name(cluster, principal, listener):
         return None
 
 
+@pytest.mark.long
 def test_generated_rules_give_the_users_of_kafkas_short_namer(cluster):
     chance = random.Random(SEED)
     rule_lists = [[generate_rule(chance) for _ in range(chance.randint(2, 6))] for _ in range(RULE_LISTS)]

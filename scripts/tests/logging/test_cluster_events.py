@@ -116,6 +116,7 @@ def loaded_quorum(cluster):
         wait_for_progress()
 
 
+@pytest.mark.long
 def test_the_kill_and_the_return_of_the_active_controller_are_logged(cluster):
     with loaded_quorum(cluster):
         victim, *others = cluster.nodes
@@ -168,6 +169,7 @@ def test_a_rolling_restart_is_logged_as_clean_shutdowns(cluster):
             assert not [event for event in log.find("truncated") if event.fields["from"] == event.fields["to"]]
 
 
+@pytest.mark.long
 def test_changes_of_topics_and_configs_are_logged_without_secrets(cluster):
     with loaded_quorum(cluster):
         admin, logs = cluster.admin, [NodeLog(node) for node in cluster.nodes]

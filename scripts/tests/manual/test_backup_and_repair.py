@@ -133,6 +133,7 @@ def test_a_standalone_node_is_restored(cluster, follow):
     assert kcat.consume(node, "t") == numbers(20)
 
 
+@pytest.mark.long
 def test_partitions_without_a_healthy_replica_are_repaired(cluster, follow):
     """Two partitions have one replica. Of the third, one replica is corrupt and the other one lost."""
     cluster.expect_errors(*error_lines.CORRUPT_REPLICA)

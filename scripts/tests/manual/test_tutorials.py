@@ -65,6 +65,7 @@ def wait_for_isr(cluster, kafka_tools, isr):
     return wait_until(shown_leader, f"kafka-topics shows the ISR {isr}", backoff=0.5)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("node_type", "roles"),
     [

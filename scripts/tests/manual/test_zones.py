@@ -102,6 +102,7 @@ def test_the_load_continues_without_the_consumers_zone(cluster, brokers):
         load.wait_for_every_partition()
 
 
+@pytest.mark.long
 def test_a_librdkafka_producer_stays_in_its_zone_only_if_it_chooses_the_partitions(cluster, brokers):
     _, lookup = blocks("Keep producers in their zone", PAGE)
     with_rack = Producer(cluster.client_config() | {"client.rack": PRINTED_ZONE, "sticky.partitioning.linger.ms": 0})

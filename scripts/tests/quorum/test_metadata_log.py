@@ -76,6 +76,7 @@ def test_a_recovered_quorum_reuses_no_producer_id_and_no_epoch(cluster):
     assert not (survivor_log / "records-lost").exists()
 
 
+@pytest.mark.long
 def test_a_crashed_survivor_does_not_wait_for_lost_eligible_leaders(cluster):
     """All nodes crash, and two are lost."""
     survivor, *lost = start_combined_nodes(cluster, HEARTBEATS)

@@ -16,8 +16,8 @@ from tests.replication.three_replicas import ROTATIONS, SETTINGS, add_nodes, sto
 from traffic import KINDS, Traffic
 
 TOPICS = ("whole", "transactional")
-# A longer run goes on with the logs that the check has compared, after a clean restart of all brokers.
-KILLS_PER_CHECK = 12
+# The run goes on with the logs that the check has compared, after a clean restart of all brokers.
+KILLS, KILLS_PER_CHECK = 24, 12
 # Two brokers have equally many shards, so that their connections to each other can move to the owning shard.
 BROKER_SETTINGS = [
     {"millrace.shards": 4},
@@ -40,8 +40,7 @@ def wait_for_full_isrs(cluster, topic):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kills", [12, 24])
-def test_no_record_is_lost_duplicated_or_moved_and_the_replicas_are_equal(cluster, kills):
+def test_no_record_is_lost_duplicated_or_moved_and_the_replicas_are_equal(cluster):
     seed = int(os.environ.get("TEST_SEED", time.time()))
     print(f"TEST_SEED={seed}")
     chance = random.Random(seed)
@@ -54,12 +53,12 @@ def test_no_record_is_lost_duplicated_or_moved_and_the_replicas_are_equal(cluste
     loads = [Traffic(topic, cluster.directory) for topic in TOPICS]
     target = types.SimpleNamespace(bootstrap=cluster.bootstrap, dump=controller.dump)
 
-    for killed in range(0, kills, KILLS_PER_CHECK):
+    for killed in range(0, KILLS, KILLS_PER_CHECK):
         with contextlib.ExitStack() as cleanup:
             for load in loads:
                 cleanup.callback(load.kill)
                 load.start(target, killed, seed, chance)
-            for _ in range(min(KILLS_PER_CHECK, kills - killed)):
+            for _ in range(KILLS_PER_CHECK):
                 time.sleep(chance.uniform(0.5, 3))
                 victim = chance.choice(brokers)
                 victim.kill()

@@ -88,6 +88,7 @@ def test_the_tail_is_given_back_to_another_process(cluster: Cluster) -> None:
     assert node.oom_kills() == 0
 
 
+@pytest.mark.long
 def test_large_batches_leave_the_tail(cluster: Cluster) -> None:
     (node,) = cluster.start(settings={"millrace.tail.bytes": 16 * MIB, "message.max.bytes": 8 * MIB})
     cluster.admin.create_topic("events")

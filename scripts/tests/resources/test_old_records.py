@@ -30,10 +30,9 @@ def read_concurrently(node, readers, partitions, offsets):
         return list(pool.map(read, range(readers)))
 
 
+@pytest.mark.long
 @with_and_without_tls
-@pytest.mark.parametrize(
-    "stored", [48 * MIB, pytest.param(2 * GIB, marks=[pytest.mark.long, pytest.mark.alone])], ids=["48MiB", "2GiB"]
-)
+@pytest.mark.parametrize("stored", [48 * MIB, pytest.param(2 * GIB, marks=pytest.mark.alone)], ids=["48MiB", "2GiB"])
 def test_five_readers_share_one_disk_read(cluster, stored, tls):
     """Half of each partition is in its active segment."""
     [node] = cluster.start(tls=tls, settings=NO_SCRUBBING)
@@ -50,6 +49,7 @@ def test_five_readers_share_one_disk_read(cluster, stored, tls):
     assert 0.9 <= ratio <= 1.1
 
 
+@pytest.mark.long
 def test_fetches_of_more_segments_than_descriptors_complete(cluster):
     [node] = cluster.start(limits=Limits(descriptors=256))
     cluster.admin.create_topic("t", 300, configs={"segment.ms": 1})

@@ -46,6 +46,7 @@ def test_topics_that_cannot_be_created_do_not_hold_up_the_others(cluster, shards
     wait_for_topics(cluster, ["last"])
 
 
+@pytest.mark.long
 def test_topics_that_wait_for_the_controller_are_bounded_and_created_by_a_retry(cluster):
     controller = cluster.add(CONTROLLER)
     broker = cluster.add(BROKER)
@@ -122,6 +123,7 @@ def test_a_change_that_exceeds_a_metadata_batch_is_applied(cluster, shards):
     cluster.admin.create_topic("t")
 
 
+@pytest.mark.long
 def test_a_broker_joins_from_a_snapshot_with_large_records(cluster):
     [controller] = cluster.start(settings={"metadata.log.max.record.bytes.between.snapshots": MIB})
     for first in range(0, 1000, 50):

@@ -59,6 +59,7 @@ def test_a_low_setting_refuses_no_ordinary_request(cluster):
             assert [group["group_id"] for group in groups] == ["a", "b"]
 
 
+@pytest.mark.long
 def test_a_response_that_multiplies_its_request_is_refused(cluster):
     [node] = cluster.start(settings=request_memory())
     cluster.admin.create_topic("events")
@@ -141,6 +142,7 @@ def test_large_bodies_do_not_multiply_by_the_shards(cluster):
     assert node.peak_anonymous_rss() - before < 3 * REQUEST_MEMORY
 
 
+@pytest.mark.long
 def test_idle_consumers_beyond_the_session_cache_poll(cluster):
     [node] = cluster.start(settings={"millrace.memory.bytes": 12 * REQUEST_MEMORY})
     node.reset_peak()

@@ -50,6 +50,7 @@ def until_steady(measure):
     return current
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("shards", "version", "value_bytes"),
     [
@@ -108,6 +109,7 @@ def test_a_transaction_is_verified_once_and_before_its_batches_are_converted(clu
     assert cluster.admin.end_offsets("__transaction_state")[0] - records_before <= requests
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", [1, 4])
 @pytest.mark.parametrize("partitions", [1, 100])
 def test_produces_that_wait_for_a_follower_are_charged_for_their_state(cluster, shards, partitions):

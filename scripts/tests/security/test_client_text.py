@@ -147,6 +147,7 @@ def test_a_record_with_millions_of_headers_is_not_inflated_to_json(cluster, own_
     assert has_all_headers, line[:100]
 
 
+@pytest.mark.long
 def test_a_group_leader_refuses_subscriptions_that_would_inflate(cluster, own_scripts, cleanup):
     """The command is the group's leader, and the other members subscribe to millions of topics."""
     node = start_with_orders(cluster, {"message.max.bytes": 12 * MIB})

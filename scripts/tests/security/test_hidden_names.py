@@ -65,6 +65,7 @@ def password(login):
     return basic(login.user, login.password)
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_another_host_without_credentials_gets_everything_but_names(secured_cluster, other_host):
     [node] = secured_cluster.start()
@@ -84,6 +85,7 @@ def test_another_host_without_credentials_gets_everything_but_names(secured_clus
     expect(remote(node, headers=password(ADMIN)), FORBIDDEN, "HTTPS")
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_a_scraper_needs_valid_credentials_and_describe_on_the_cluster(secured_cluster, other_host):
     [node] = secured_cluster.start(settings=HTTPS)
@@ -112,6 +114,7 @@ def test_a_scraper_needs_valid_credentials_and_describe_on_the_cluster(secured_c
     node.wait_for_log(f"HTTP authentication failed.*peer={OTHER_HOST}")
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_a_scraper_may_authenticate_with_a_certificate(secured_cluster, other_host):
     [node] = secured_cluster.start(settings=BY_CERTIFICATE)
@@ -122,6 +125,7 @@ def test_a_scraper_may_authenticate_with_a_certificate(secured_cluster, other_ho
     assert names_in(remote(node, tls=tls).body) == set(NAMES)
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize(("security", "wrong_status"), [("SASL_SSL/PLAIN", UNAUTHORIZED), ("SSL", OK)])
 def test_a_separate_controller_serves_https_to_the_same_scraper(secured_cluster, other_host, security, wrong_status):

@@ -157,6 +157,7 @@ def test_the_json_banner_has_each_port_with_its_protocol_and_users(node):
     ]
 
 
+@pytest.mark.long
 @pytest.mark.isolated
 def test_other_hosts_get_no_console_that_is_weaker_than_the_listener(node, authority):
     for host in (THIS_HOST, OTHER_HOST):

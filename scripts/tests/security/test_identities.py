@@ -35,6 +35,7 @@ HOUR = 3600
 ATTEMPTS = 4
 
 
+@pytest.mark.long
 def test_an_unusual_name_gets_only_its_own_acls(secured_cluster, connect):
     cluster = secured_cluster
     cluster.users.append("spaced")
@@ -149,6 +150,7 @@ def test_tokens_expire_by_the_wall_clock_and_sessions_do_not(secured_cluster, co
     wait_until(lambda: not is_served(brief), "a short SASL session ends although the clock went back")
 
 
+@pytest.mark.long
 def test_a_certificate_without_extensions_needs_a_trusted_ca_and_a_valid_date(secured_cluster, directory):
     """OpenSSL before 3.2 makes such certificates in X.509 version 1."""
     secured_cluster.start()

@@ -55,6 +55,7 @@ def test_kafka_acls_adds_lists_and_removes(tools):
     )
 
 
+@pytest.mark.long
 def test_kafka_configs_adds_describes_and_removes_a_user(tools, cluster):
     carl, configs = Login.of("carl", SCRAM_512), "ConfigCommand --entity-type users --entity-name carl"
     tools.run(ADMIN, f"{configs} --alter --add-config SCRAM-SHA-512=[iterations=8192,password={carl.password}]")

@@ -75,6 +75,7 @@ def registry(key_and_chain, requests):
             server.shutdown()
 
 
+@pytest.mark.long
 def test_the_console_reaches_its_schema_registry(cluster):
     def decoded():
         search = {"topic": "events", "text": "", "from": "start", "live": False, "valueDecoding": "auto"}

@@ -26,6 +26,7 @@ def test_min_insync_replicas(cluster):
         follower.start()
 
 
+@pytest.mark.long
 def test_unclean_leader_election(cluster):
     name, values = "unclean.leader.election.enable", (True, False, True)
     cluster.add()

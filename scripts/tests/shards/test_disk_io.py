@@ -61,6 +61,7 @@ def fetch_backlog(node):
     return received
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", SHARDS)
 def test_a_backlog_is_read_from_the_disk_once(backlog, shards):
     [node] = backlog.nodes
@@ -108,6 +109,7 @@ def writes_per_second(cluster, shards, budget):
     return rate
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", SHARDS)
 def test_all_shards_together_stay_within_the_write_budget(cluster, shards):
     assert writes_per_second(cluster, shards, HIGH_BUDGET) <= HIGH_BUDGET

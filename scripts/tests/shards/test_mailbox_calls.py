@@ -77,6 +77,7 @@ def calls_per_delivery(cluster, shards, records, has_session):
         return count_calls(cluster, shards, records, lambda: deliver(records)) / records
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shards", [*SHARDS, 32])
 def test_a_record_reaches_a_waiting_consumer_with_few_calls(cluster, shards):
     cluster.start(shards=shards, settings=NO_BALANCER)

@@ -61,6 +61,7 @@ def test_a_client_without_retries_gets_no_error(cluster: Cluster) -> None:
     assert cluster.admin.partitions("t")[0]["leader_epoch"] == 0 and len(cluster.admin.isr("t")) == 3
 
 
+@pytest.mark.long
 def test_new_connections_on_every_shard_get_no_error(cluster: Cluster) -> None:
     """A request that arrives between the two owners waits for the new one."""
     [node] = cluster.start(shards=3)
@@ -158,6 +159,7 @@ def test_kills_lose_nothing_and_deleted_topics_leave_no_files(cluster: Cluster) 
             load.wait_for_progress()
 
 
+@pytest.mark.long
 def test_remote_segments_are_copied_once_and_read_on_every_shard(cluster: Cluster) -> None:
     bucket, segments = cluster.directory / "bucket", 12
     bucket.mkdir()

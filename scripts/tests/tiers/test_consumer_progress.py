@@ -97,6 +97,7 @@ def test_a_store_slower_than_the_wait_serves_the_second_fetch_after_an_eviction(
         assert with_records(fetch_beside_live(slow, {0: 0})) == {0}
 
 
+@pytest.mark.long
 def test_reads_that_hang_delay_no_cached_or_local_records(cluster, bucket, shards):
     node = start(cluster, bucket, shards, NO_MEMORY_CACHE | FEW_READS)
     remote_topic(cluster, [1] * MANY_PARTITIONS)
@@ -126,6 +127,7 @@ def test_a_fetch_with_local_records_does_not_wait_for_the_same_read_again(cluste
         wait_until(lambda: with_records(fetch_beside_live(connection, {0: 0})), "the remote records arrive")
 
 
+@pytest.mark.long
 def test_a_fetch_whose_reads_hang_still_gets_its_cached_partition(cluster, bucket, shards):
     node = start(cluster, bucket, shards, FEW_READS)
     remote_topic(cluster, [1] * MANY_PARTITIONS)
@@ -188,6 +190,7 @@ def test_an_unreadable_partition_does_not_keep_the_response_to_itself(cluster, b
     assert [part["partition_index"] for part in parts if part["records"]] == [1]
 
 
+@pytest.mark.long
 def test_consumers_that_do_not_read_make_the_responses_of_others_smaller(cluster, bucket, shards):
     """With these settings, a shard has 8 MiB for the responses that it is sending."""
     partitions = 24
@@ -207,6 +210,7 @@ def test_consumers_that_do_not_read_make_the_responses_of_others_smaller(cluster
             offsets = dict.fromkeys(offsets.keys() - fetched, 0)
 
 
+@pytest.mark.long
 def test_lookups_that_time_out_do_not_pile_up(cluster, bucket, shards):
     node = start(cluster, bucket, shards, {})
     remote_topic(cluster, [1] * MANY_PARTITIONS)
