@@ -56,9 +56,9 @@ def until_steady(measure):
     [
         (4, 9, 1_000_000),
         (1, 2, 100_000),
-        pytest.param(1, 9, 1_000_000, marks=pytest.mark.long),
-        pytest.param(4, 9, 100_000, marks=pytest.mark.long),
-        pytest.param(4, 2, 1_000_000, marks=pytest.mark.long),
+        (1, 9, 1_000_000),
+        (4, 9, 100_000),
+        (4, 2, 1_000_000),
     ],
 )
 def test_batches_that_grow_when_they_are_converted_take_bounded_memory(cluster, shards, version, value_bytes):
