@@ -508,6 +508,12 @@ impl Segments<'_> {
         let is_intact = recorded.is_none_or(|digest| digest.matches(Digest::of(&stored)));
         let what = match listed {
             Some(_) if whole && missing == 0 && is_intact => return false,
+            Some(_) if whole && missing == 0 && base < self.offsets.gaps_below => {
+                let what = "differs from the snapshot, as it may after compaction; the next start rebuilds it";
+                self.report
+                    .note(&path, None, what.to_owned(), Effect::Harmless);
+                return false;
+            }
             Some(_) if whole && missing > 0 => {
                 format!("lacks {missing} aborted transactions of its segment")
             }

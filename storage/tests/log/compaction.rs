@@ -20,6 +20,7 @@ use storage::log::indexes::index::Index;
 use storage::log::partition_offsets::PartitionOffsets;
 use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogConfig};
+use storage::offline::{Effect, Journals, check_partition};
 use storage::store::Store;
 
 use crate::harness::{
@@ -551,6 +552,9 @@ fn another_transaction_index_of_the_same_size_is_no_corruption() {
     let mut entry = std::fs::read(&path).unwrap();
     *entry.last_mut().unwrap() += 1; // its last stable offset
     std::fs::write(&path, entry).unwrap();
+    let journals = Journals::read(dir.path()).unwrap();
+    let report = check_partition(path.parent().unwrap(), None, &journals, &mut |_| {}).unwrap();
+    assert_matches!(&report.findings[..], [only] if only.effect == Effect::Harmless);
     run(dir.path(), setup(), async |Broker { store, .. }| {
         let log = open(&store).await;
         let aborted = log.aborted_transactions(0, 2).await.unwrap();

@@ -1,8 +1,8 @@
 //! Rebuilds the files that a recovery point covers, if they are lost when a log is opened: indexes,
 //! transaction indexes and the leader epochs. Shell.
 //!
-//! Names, sizes and the snapshot show the loss, so an intact log is not read. No file is written from
-//! a segment that does not verify.
+//! Names, sizes and the snapshot show the loss, so an intact log is not read, except for the transaction
+//! indexes of compacted segments. No file is written from a segment that does not verify.
 
 use std::io;
 use std::ops::Range;
@@ -71,6 +71,10 @@ impl Rebuild<'_> {
             let epochs = (!are_epochs_lost).then_some(epochs);
             Box::pin(self.replay(&mut segments, epochs, snapshots)).await?;
         }
+        if let Err(error) = Box::pin(self.replay_if_replaced(&mut segments, snapshots)).await {
+            // The log opens nevertheless, and a read of that index reports it.
+            tracing::warn!(dir = %self.dir.display(), %error, "cannot check a transaction index");
+        }
         // Indexes come last, because a lost one is evidence for the step above.
         segments.truncate(sealed.len());
         for segment in &segments {
@@ -79,6 +83,32 @@ impl Rebuild<'_> {
             }
         }
         Ok(segments.iter().map(|segment| segment.aborted).collect())
+    }
+
+    /// Compaction may have replaced a segment and its transaction index with files of the same sizes since the snapshot.
+    /// That cannot be told from corruption, but a rebuild is right for either.
+    async fn replay_if_replaced(
+        &self,
+        segments: &mut [Covered],
+        snapshots: &mut Snapshots,
+    ) -> io::Result<()> {
+        let Some(epochs) = snapshots.derived.as_ref().map(|files| files.epochs.clone()) else {
+            return Ok(());
+        };
+        for segment in segments.iter_mut() {
+            let (base, digest) = (segment.offsets.start, segment.aborted.digest);
+            let is_described = digest.bytes > 0 && digest.crc.is_some();
+            segment.is_aborted_lost = false;
+            if is_described && base < self.offsets.gaps_below && self.is_kept(segment) {
+                let path = directory::txn_index_path(self.dir, base);
+                let stored = self.store.ring.read_file_if_there(&path)?;
+                segment.is_aborted_lost = !digest.matches(Digest::of(&stored.unwrap_or_default()));
+            }
+        }
+        if segments.iter().any(|segment| segment.is_aborted_lost) {
+            self.replay(segments, Some(epochs), snapshots).await?;
+        }
+        Ok(())
     }
 
     /// A crash may have left only some files of a deleted segment.
@@ -110,14 +140,7 @@ impl Rebuild<'_> {
             },
             is_index_lost,
             is_aborted_lost: match expected {
-                Some(expected) if file_bytes != Some(expected.bytes) => true,
-                // Compaction may have replaced both files with others of the same sizes since the snapshot. That cannot
-                // be told from corruption, but a rebuild is right for either.
-                Some(expected) if base_offset < self.offsets.gaps_below => {
-                    let stored = ring.read_file_if_there(&aborted)?.unwrap_or_default();
-                    !expected.matches(Digest::of(&stored))
-                }
-                Some(_) => false,
+                Some(expected) => file_bytes != Some(expected.bytes),
                 None => file_bytes.is_none() && may_have_existed,
             },
         })
