@@ -510,8 +510,7 @@ impl Segments<'_> {
             Some(_) if whole && missing == 0 && is_intact => return false,
             Some(_) if whole && missing == 0 && base < self.offsets.gaps_below => {
                 let what = "differs from the snapshot, as it may after compaction; the next start rebuilds it";
-                self.report
-                    .note(&path, None, what.to_owned(), Effect::Harmless);
+                self.report.note(&path, None, what, Effect::Harmless);
                 return false;
             }
             Some(_) if whole && missing > 0 => {
