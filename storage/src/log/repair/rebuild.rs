@@ -92,7 +92,7 @@ impl Rebuild<'_> {
         segments: &mut [Covered],
         snapshots: &mut Snapshots,
     ) -> io::Result<()> {
-        let Some(epochs) = snapshots.derived.as_ref().map(|files| files.epochs.clone()) else {
+        let Some(recorded) = &snapshots.derived else {
             return Ok(());
         };
         for segment in segments.iter_mut() {
@@ -106,6 +106,7 @@ impl Rebuild<'_> {
             }
         }
         if segments.iter().any(|segment| segment.is_aborted_lost) {
+            let epochs = recorded.epochs.clone();
             self.replay(segments, Some(epochs), snapshots).await?;
         }
         Ok(())
