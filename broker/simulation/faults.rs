@@ -149,6 +149,7 @@ impl Cluster<'_> {
         let world = Rc::clone(&self.env.world);
         tracing::info!("at {:?} the faults are over", world.now());
         world.restore_all_links();
+        world.slow_links.take();
         *world.network_latency.borrow_mut() = NetworkLatency::low();
         self.wake_replaced();
         for node in &mut self.nodes {

@@ -281,6 +281,7 @@ fn gray_faults(plan: &mut Plan, random: &mut Random) {
     for _ in 0..random.between((1, 2)) {
         let (fault, lengths_ms) = random.choose(&[
             (GrayFault::SlowVolume, [5_000, 7_000]),
+            (GrayFault::SlowLink, [5_000, 7_000]),
             (GrayFault::BlockedShards, [3_000, 9_000]),
             (GrayFault::CutFromController, [3_000, 5_000]),
             (GrayFault::Firewall, [2_000, 5_000]),
@@ -308,6 +309,9 @@ fn gray_phase(plan: &mut Plan, random: &mut Random) {
         follower(GrayFault::RepeatedPauses),
         leader(GrayFault::Firewall),
         GrayPhase::AllVolumesSlow,
+        leader(GrayFault::SlowLink),
+        follower(GrayFault::SlowLink),
+        follower(GrayFault::StallingVolume),
         GrayPhase::NoQuorum,
     ]);
     add_gray_phase(plan, phase);

@@ -13,16 +13,14 @@ use super::liveness::{self, Progress};
 use super::phases::RECOVERY_MAX;
 use super::plan::Fault;
 use super::world::MachineId;
-use crate::watchdog::{BrokerCondition, DirectoryCondition};
+use crate::watchdog::{BrokerCondition, Findings, WAIT_MIN};
 
 /// For how long all partitions must accept writes at their usual latency.
 const STEADY_FOR: Duration = Duration::from_secs(4);
 /// How long that may take to be complete, beyond the timeouts that detect an outage.
 const MASKING_MARGIN: Duration = Duration::from_secs(20);
-/// Longer than the watchdog takes to find a slow disk, or to ask the peers whether its broker is fenced.
-const FALSE_ALARM_TIME: Duration = Duration::from_secs(8);
-/// A broker that reports a longer delay of its writes still remembers an earlier fault, and does not count as well.
-const WELL_DELAY_MAX: Duration = Duration::from_millis(40);
+/// Longer than a leader takes to find a slow disk, or the watchdog to ask the peers whether its broker is fenced.
+const FALSE_ALARM_TIME: Duration = Duration::from_secs(12);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GrayPhase {
@@ -64,23 +62,31 @@ impl Cluster<'_> {
         if !self.env.controller.holds(are_all_active) {
             return Some("a broker is fenced, or no controller is active".to_owned());
         }
-        let is_sick = |directory: &DirectoryCondition| {
-            directory.sickness().is_some() || directory.findings().delay > WELL_DELAY_MAX
-        };
-        let broker = self.find_broker(|condition| {
-            condition.is_replaced() || condition.directories.iter().any(is_sick)
+        let broker = self.find_broker(|condition, now| {
+            let is_sick =
+                |it: &Findings| it.quiet_period.lasts(now) || it.longest_wait(now) >= WAIT_MIN;
+            condition.is_replaced()
+                || condition
+                    .directories
+                    .iter()
+                    .any(|it| is_sick(&it.findings()))
         })?;
         Some(format!("the watchdog of broker {broker} has findings"))
     }
 
-    fn find_broker(&self, is_selected: impl Fn(&BrokerCondition) -> bool) -> Option<MachineId> {
+    /// `is_selected` also gets the time of the broker's clock.
+    fn find_broker(
+        &self,
+        is_selected: impl Fn(&BrokerCondition, Duration) -> bool,
+    ) -> Option<MachineId> {
         (1..=self.plan.brokers).find(|id| {
-            let broker = self.current_node(*id).broker.as_ref();
-            broker.is_some_and(|broker| is_selected(&broker.condition))
+            let node = self.current_node(*id);
+            (node.broker.as_ref())
+                .is_some_and(|it| is_selected(&it.condition, node.machine.own_now()))
         })
     }
 
-    fn partitions_with_three_replicas(&self, image: &ClusterImage) -> Vec<PartitionId> {
+    pub(crate) fn partitions_with_three_replicas(&self, image: &ClusterImage) -> Vec<PartitionId> {
         let planned = self.plan.topics.iter();
         let topics = planned.filter_map(|topic| image.topic(&topic.name));
         let partitions = topics.flat_map(|topic| {
@@ -94,7 +100,11 @@ impl Cluster<'_> {
 
     /// Starts to write to the partitions, and returns when all of them serve. `broker` is the clients' first source of
     /// metadata, and need not stay in the ISR.
-    fn start_probes(&mut self, partitions: &[PartitionId], broker: MachineId) -> Rc<Service> {
+    pub(crate) fn start_probes(
+        &mut self,
+        partitions: &[PartitionId],
+        broker: MachineId,
+    ) -> Rc<Service> {
         let service = Service::new(partitions, broker, self.env.world.now());
         self.spawn_client(latency_probe::start(
             Rc::clone(&self.context),
@@ -146,8 +156,9 @@ impl Cluster<'_> {
             })?;
             Some(format!("a replica is on standby: {found:?}"))
         });
-        let has_symptom = |directory: &DirectoryCondition| directory.findings().symptom.is_some();
-        let slow = self.find_broker(|condition| condition.directories.iter().any(has_symptom));
+        let slow = self.find_broker(|condition, now| {
+            (condition.directories.iter()).any(|it| it.findings().symptom(now).is_some())
+        });
         if slow.is_some() {
             let coverage = &self.env.world.coverage;
             coverage.count("symptoms while all volumes are slow");
@@ -159,7 +170,7 @@ impl Cluster<'_> {
         let service = self.start_probes(partitions, 1);
         self.env.controller.resign();
         self.watch_for_false_alarm("LeadersServeWithoutQuorum", |cluster| {
-            let broker = cluster.find_broker(BrokerCondition::is_replaced)?;
+            let broker = cluster.find_broker(|condition, _| condition.is_replaced())?;
             Some(format!("broker {broker} sends its clients away"))
         });
         self.wait_for("LeadersServeWithoutQuorum", STEADY_FOR, |_| {

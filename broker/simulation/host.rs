@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use runtime::ring::{Connecting, DirEntry, FileInfo, Request, Simulator};
+use runtime::timeline::nanos;
 
 use super::disk::{Disk, node, result};
 use super::network::{self, Listeners};
@@ -28,6 +29,8 @@ pub(crate) enum Stop {
 pub(crate) const LOG_DIRS: [&str; 2] = ["/simulated-disk-0", "/simulated-disk-1"];
 /// How long an operation of a healthy disk takes, in microseconds.
 pub(crate) const USUAL_LATENCY: (u64, u64) = (20, 400);
+
+const STALL_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The default of `millrace.disk.reserve.bytes`.
 const RESERVE_BYTES: u64 = 256 << 20;
@@ -61,6 +64,10 @@ struct State {
     random: Random,
     /// How long an operation takes, in microseconds.
     latency: (u64, u64),
+    /// The only log directory that has that latency.
+    slow_directory: Option<usize>,
+    /// Nothing completes in the first half of each [`STALL_INTERVAL`].
+    keeps_stalling: bool,
     /// The ids of the operations in flight, by completion time.
     in_flight: BTreeMap<(Duration, u64), u64>,
     begun: BTreeMap<u64, u64>,
@@ -82,6 +89,8 @@ impl Host {
             disk: empty_disk(),
             random,
             latency: USUAL_LATENCY,
+            slow_directory: None,
+            keeps_stalling: false,
             in_flight: BTreeMap::new(),
             begun: BTreeMap::new(),
             is_stopping: false,
@@ -140,7 +149,7 @@ impl Host {
         let state = &mut *self.state.borrow_mut();
         state.faults.clear();
         for id in std::mem::take(&mut state.hung) {
-            state.schedule(id, self.world.now());
+            state.schedule(id, None, self.world.now());
         }
     }
 
@@ -153,7 +162,18 @@ impl Host {
     }
 
     pub(crate) fn set_latency(&self, micros: (u64, u64)) {
-        self.state.borrow_mut().latency = micros;
+        let state = &mut *self.state.borrow_mut();
+        (state.latency, state.slow_directory, state.keeps_stalling) = (micros, None, false);
+    }
+
+    pub(crate) fn set_latency_of(&self, directory: usize, micros: (u64, u64)) {
+        self.set_latency(micros);
+        self.state.borrow_mut().slow_directory = Some(directory);
+    }
+
+    /// Until the next change of the latency.
+    pub(crate) fn keep_stalling(&self) {
+        self.state.borrow_mut().keeps_stalling = true;
     }
 }
 
@@ -177,8 +197,20 @@ impl State {
         }
     }
 
-    fn schedule(&mut self, id: u64, now: Duration) {
-        let latency = Duration::from_micros(self.random.between(self.latency));
+    fn schedule(&mut self, id: u64, directory: Option<usize>, mut now: Duration) {
+        let is_spared = self
+            .slow_directory
+            .is_some_and(|slow| Some(slow) != directory);
+        let micros = if is_spared {
+            USUAL_LATENCY
+        } else {
+            self.latency
+        };
+        if self.keeps_stalling {
+            let into_interval = Duration::from_nanos(nanos(now) % nanos(STALL_INTERVAL));
+            now += (STALL_INTERVAL / 2).saturating_sub(into_interval);
+        }
+        let latency = Duration::from_micros(self.random.between(micros));
         self.in_flight.insert((now + latency, id), id);
     }
 
@@ -234,7 +266,7 @@ impl Simulator for Host {
         if state.fault_of(request) == Some(DiskFault::Hung) {
             state.hung.push(id);
         } else {
-            state.schedule(id, self.world.now());
+            state.schedule(id, state.directory_of(request), self.world.now());
         }
     }
 

@@ -6,6 +6,7 @@ mod broker;
 mod checker;
 mod clients;
 mod cluster;
+mod comparison;
 mod connections;
 mod controller;
 mod corruption;

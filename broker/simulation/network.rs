@@ -15,6 +15,7 @@ use runtime::ring::{Connecting, SimulatedSocket};
 
 use super::cluster::CLIENTS;
 use super::connections::Connections;
+use super::gray_faults::SLOW_LINK_LATENCY;
 use super::random::Random;
 use super::world::{MachineId, World};
 
@@ -256,7 +257,9 @@ fn put(world: &Rc<World>, pipe: &Rc<Pipe>, back: &Rc<Pipe>, segment: Segment) {
         .network_latency
         .borrow()
         .draw(&mut world.random.borrow_mut());
-    let at = (world.now() + latency).max(pipe.last_at.get());
+    let (ends, slow_links) = (<[_; 2]>::from(pipe.link), world.slow_links.borrow());
+    let is_slow = !ends.contains(&CLIENTS) && ends.iter().any(|end| slow_links.contains(end));
+    let at = (world.now() + latency + SLOW_LINK_LATENCY * is_slow.into()).max(pipe.last_at.get());
     pipe.last_at.set(at);
     let (shared_world, pipe, back) = (Rc::clone(world), Rc::clone(pipe), Rc::clone(back));
     world.send_at(

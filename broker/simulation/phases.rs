@@ -34,6 +34,8 @@ const DETECTION_TIME: Duration = Duration::from_secs(2);
 pub(crate) struct Report {
     pub(crate) violation: Option<Violation>,
     pub(crate) events: u64,
+    /// Of each partition, during the plan's `compared_faults`.
+    pub(crate) longest_gaps: Vec<Duration>,
     pub(crate) coverage: BTreeMap<&'static str, u64>,
     /// Of everything that happened.
     pub(crate) digest: u64,
@@ -94,6 +96,11 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
         cluster.run_gray_phase(phase);
         cluster.recover();
     }
+    let mut longest_gaps = Vec::new();
+    if !plan.compared_faults.is_empty() {
+        longest_gaps = cluster.run_compared_faults();
+        cluster.recover();
+    }
     if let Some(faults) = &plan.lasting_faults {
         cluster.run_lasting_faults(faults);
         cluster.recover();
@@ -109,6 +116,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     Report {
         violation: world.violation(),
         events: cluster.events,
+        longest_gaps,
         coverage: world.coverage.take(),
         digest: world.digest(),
     }

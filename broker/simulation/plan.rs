@@ -262,6 +262,8 @@ pub(crate) struct Plan {
     pub(crate) outage: Option<(MachineId, Fault)>,
     /// It comes after that, and lasts until all partitions serve as usual.
     pub(crate) gray_phase: Option<GrayPhase>,
+    /// They come in its place, each at its time, and last; see `comparison`.
+    pub(crate) compared_faults: Vec<(Duration, Fault)>,
     /// They come next, and last until leadership has come to rest.
     pub(crate) lasting_faults: Option<LastingFaults>,
     /// With its earliest time.
@@ -328,6 +330,7 @@ impl Plan {
             workload: Workload::default(),
             outage: None,
             gray_phase: None,
+            compared_faults: Vec::new(),
             lasting_faults: None,
             corruption: None,
         }

@@ -33,6 +33,7 @@ pub(crate) enum Timeouts {
     LongLag,
     /// Later than a coordinator's write times out, as with the default settings.
     Long,
+    Default,
 }
 
 impl Timeouts {
@@ -40,7 +41,7 @@ impl Timeouts {
     pub(crate) fn session(self) -> Duration {
         match self {
             Self::Short | Self::LongLag => Duration::from_secs(2),
-            Self::Long => Duration::from_secs(9),
+            Self::Long | Self::Default => Duration::from_secs(9),
         }
     }
 
@@ -50,6 +51,7 @@ impl Timeouts {
             Self::Short => Duration::from_millis(1_500),
             Self::LongLag => Duration::from_secs(6),
             Self::Long => Duration::from_secs(8),
+            Self::Default => Duration::from_secs(30),
         }
     }
 }
@@ -80,6 +82,8 @@ pub(crate) struct Tuning {
     pub(crate) has_racks: bool,
     /// How often coordinators abort the transactions that have timed out; `None` leaves the default.
     pub(crate) abort_interval: Option<Duration>,
+    /// `millrace.sick.replica.standby.enable`.
+    pub(crate) has_sick_standby: bool,
 }
 
 impl Default for Tuning {
@@ -100,6 +104,7 @@ impl Default for Tuning {
             tail_bytes: 1 << 20,
             has_racks: false,
             abort_interval: None,
+            has_sick_standby: true,
         }
     }
 }
@@ -162,7 +167,7 @@ fn settings(timeouts: Timeouts, own: &[(&str, String)]) -> Settings {
 
 /// The settings of one start of a broker.
 pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
-    type Key = (MachineId, Timeouts, usize, Option<u32>);
+    type Key = (MachineId, Timeouts, usize, Option<u32>, bool);
     thread_local! {
         /// Reading takes longer than many a seed.
         static READ: RefCell<BTreeMap<Key, Settings>> = RefCell::default();
@@ -173,6 +178,7 @@ pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
             tuning.timeouts,
             tuning.directories,
             tuning.cleaner_bytes_per_second,
+            tuning.has_sick_standby,
         ));
         entry.or_insert_with(|| read_for_broker(id, tuning)).clone()
     });
@@ -214,6 +220,10 @@ fn read_for_broker(id: MachineId, tuning: &Tuning) -> Settings {
     let mut own = vec![
         ("process.roles", "broker".to_owned()),
         ("node.id", id.to_string()),
+        (
+            "millrace.sick.replica.standby.enable",
+            tuning.has_sick_standby.to_string(),
+        ),
         ("log.dirs", LOG_DIRS[..tuning.directories].join(",")),
         (
             "listeners",

@@ -13,6 +13,7 @@ use std::thread;
 
 use runtime::extent::{ExtentPool, PoolOptions};
 
+use super::comparison;
 use super::controller::CONTROLLERS;
 use super::features;
 use super::gray_faults::GrayFault;
@@ -67,27 +68,23 @@ pub(super) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
 }
 
 /// Runs seeds on all cores, and prints how often each event occurred. Returns the broken invariants by seed.
-fn run_all(seeds: &Range<u64>) -> BTreeMap<u64, &'static str> {
+fn run_all(
+    seeds: &Range<u64>,
+    run_seed: impl Fn(u64, &ExtentPool) -> Report + Sync,
+) -> BTreeMap<u64, &'static str> {
     init_logging();
-    let named = std::env::var("MILLRACE_CLUSTER_FEATURES").ok();
-    let named: Option<Vec<_>> = named
-        .as_ref()
-        .map(|names| names.split_terminator(',').collect());
-    let named = named.as_deref();
     let next = AtomicU64::new(seeds.start);
     let (reports, reported) = mpsc::channel();
     let (mut reached, mut broken) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().unwrap().get() {
-            let (next, reports) = (&next, reports.clone());
+            let (next, reports, run_seed) = (&next, reports.clone(), &run_seed);
             scope.spawn(move || {
                 let pool = pool();
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if !seeds.contains(&seed)
-                        || reports
-                            .send((seed, run(&Plan::from_seed(seed, named), &pool)))
-                            .is_err()
+                        || reports.send((seed, run_seed(seed, &pool))).is_err()
                     {
                         return;
                     }
@@ -113,7 +110,18 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<u64, &'static str> {
 
 #[test]
 fn fixed_seeds_keep_every_invariant() {
-    assert_eq!(run_all(&seeds_or(0..SAMPLE)), BTreeMap::new());
+    let named = std::env::var("MILLRACE_CLUSTER_FEATURES").ok();
+    let named = (named.as_ref()).map(|names| Vec::from_iter(names.split_terminator(',')));
+    let run_seed = |seed, pool: &ExtentPool| run(&Plan::from_seed(seed, named.as_deref()), pool);
+    assert_eq!(run_all(&seeds_or(0..SAMPLE), run_seed), BTreeMap::new());
+}
+
+#[test]
+fn the_rule_on_sick_replicas_is_never_worse_than_none() {
+    assert_eq!(
+        run_all(&seeds_or(0..4), comparison::compare),
+        BTreeMap::new()
+    );
 }
 
 #[test]
@@ -295,16 +303,16 @@ fn on_leader(fault: GrayFault) -> GrayPhase {
 }
 
 #[test]
-fn a_replica_on_a_slow_volume_goes_on_standby() {
-    for position in [0, 1] {
-        let fault = GrayFault::SlowVolume;
-        gray_phase_has(
-            GrayPhase::OneBroker { fault, position },
-            &[
-                "quiet periods for a slow disk",
-                "sick replicas that left the ISR",
-            ],
-        );
+fn a_replica_with_a_slow_volume_or_link_leaves_the_isr() {
+    for (fault, event) in [
+        (GrayFault::SlowVolume, "quiet periods for a slow disk"),
+        (GrayFault::StallingVolume, "quiet periods for a slow disk"),
+        (GrayFault::SlowLink, "quiet periods for a slow link"),
+    ] {
+        for position in [0, 1] {
+            let phase = GrayPhase::OneBroker { fault, position };
+            gray_phase_has(phase, &[event, "gray failures masked"]);
+        }
     }
 }
 

@@ -16,6 +16,8 @@ pub(crate) struct WatchdogThread {
     watchdog: Watchdog,
     condition: Arc<BrokerCondition>,
     env: Environment,
+    /// Of any log directory, at the last check.
+    sickness: Option<Cause>,
     /// The world's time of the next check, unless the process is paused then.
     pub(crate) next_check: Duration,
 }
@@ -33,13 +35,14 @@ impl WatchdogThread {
             watchdog: Watchdog::new(settings, Arc::clone(condition), dirs.clone(), None, now),
             condition: Arc::clone(condition),
             env: env.clone(),
+            sickness: None,
             next_check: env.world.now() + CHECK_INTERVAL,
         }
     }
 
     pub(crate) fn check(&mut self, machine: &Machine) {
         let was_replaced = self.condition.is_replaced();
-        let former_sickness = self.sickness();
+        let former_sickness = self.sickness;
         self.watchdog.check(machine.own_now());
         self.next_check = self.env.world.now() + CHECK_INTERVAL;
         let is_replaced = self.condition.is_replaced();
@@ -56,17 +59,15 @@ impl WatchdogThread {
                 "cut off brokers that sent their clients away"
             });
         }
-        if let (None, Some(cause)) = (former_sickness, self.sickness()) {
+        let mut directories = self.condition.directories.iter();
+        self.sickness = directories.find_map(|it| it.findings().sickness(machine.own_now()));
+        if let (None, Some(cause)) = (former_sickness, self.sickness) {
             coverage.count(match cause {
                 Cause::SlowDisk => "quiet periods for a slow disk",
+                Cause::SlowLink => "quiet periods for a slow link",
                 Cause::Pauses => "quiet periods for pauses",
                 Cause::Unreachable => "quiet periods for an unreachable leader",
             });
         }
-    }
-
-    fn sickness(&self) -> Option<Cause> {
-        let mut directories = self.condition.directories.iter();
-        directories.find_map(|directory| directory.findings().sickness)
     }
 }

@@ -30,6 +30,8 @@ pub(crate) struct World {
     now: Cell<Duration>,
     pub(crate) random: RefCell<Random>,
     pub(crate) network_latency: RefCell<NetworkLatency>,
+    /// The machines whose connections with other brokers are slow.
+    pub(crate) slow_links: RefCell<BTreeSet<MachineId>>,
     queue: RefCell<MessageQueue>,
     /// The links that are down, as sender and receiver.
     down_links: RefCell<BTreeSet<(MachineId, MachineId)>>,
@@ -58,6 +60,7 @@ impl World {
             now: Cell::new(Duration::ZERO),
             random: RefCell::new(random),
             network_latency: RefCell::new(network_latency),
+            slow_links: RefCell::default(),
             queue: RefCell::default(),
             down_links: RefCell::default(),
             arrivals: RefCell::default(),

@@ -2,9 +2,10 @@
 
 They end with the test's own namespaces."""
 
+import contextlib
 import json
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -43,7 +44,7 @@ def connections(machine: int, peers: Iterable[int]) -> set[TcpConnection]:
 
 
 class Network:
-    """Every machine reaches every other until `cut`, `block` or `drop` is called. Each call replaces the previous one.
+    """Every machine reaches every other until `cut`, `block`, `drop` or `lose` is called. Each call replaces the previous one.
 
     A test can have one."""
 
@@ -78,6 +79,23 @@ class Network:
             matches.append(f"{_between(local, peer)} tcp sport {local_port} tcp dport {peer_port}")
             matches.append(f"{_between(peer, local)} tcp sport {peer_port} tcp dport {local_port}")
         self._drop_packets(matches)
+
+    def lose(self, machine: int, percent: int) -> None:
+        """Drops this share of the packets from and to a machine."""
+        self._drop_packets(
+            f"ip {end} {address_of(machine)} numgen random mod 100 < {percent}" for end in ("saddr", "daddr")
+        )
+
+    @contextlib.contextmanager
+    def throttled(self, machine: int, bytes_per_second: int) -> Iterator[None]:
+        """Limits each direction of a machine's link, behind a queue of 300 ms."""
+        ends = [(enter(machine), "wire"), ([], f"to-{machine}")]
+        limit = ["tbf", "rate", f"{bytes_per_second}bps", "burst", "10k", "latency", "300ms"]
+        for prefix, device in ends:
+            run(*prefix, "tc", "qdisc", "add", "dev", device, "root", *limit)
+        yield
+        for prefix, device in ends:
+            run(*prefix, "tc", "qdisc", "delete", "dev", device, "root")
 
     def heal(self) -> None:
         self._drop_packets([])

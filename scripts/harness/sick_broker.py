@@ -64,8 +64,12 @@ class SickBroker:
                 node.host = network.address_of(node.id)
                 node.prefix = network.enter(node.id)
 
-    def start(self, shards: int = SHARDS, settings: Mapping[str, object] | None = None) -> None:
-        """From now on, the cluster's admin client uses the first peer. That is the active controller, if a peer is."""
+    def start(
+        self, shards: int = SHARDS, settings: Mapping[str, object] | None = None, leads: bool | None = None
+    ) -> None:
+        """From now on, the cluster's admin client uses the first peer. That is the active controller, if a peer is.
+
+        With `leads`, the broker leads all partitions of TOPIC or none."""
         cluster = self.cluster
         has_kafka = any(node.is_kafka for node in cluster.nodes)
         cluster.start(shards=shards, settings={**SETTINGS, **(settings or {})}, dynamic_quorum=has_kafka)
@@ -76,14 +80,15 @@ class SickBroker:
         cluster.admin = Admin([*self.peers, self.node])
         own, first, second = (node.id for node in (self.node, *self.peers))
         assignment = [[own, first, second], [own, second, first], [first, own, second], [second, first, own]]
-        cluster.admin.create_topic(TOPIC, assignment=assignment)
+        chosen = [replicas for replicas in assignment if leads in (None, replicas[0] == own)]
+        cluster.admin.create_topic(TOPIC, assignment=chosen)
 
     @contextlib.contextmanager
-    def load(self) -> Iterator[VerifiedLoad]:
+    def load(self, record_bytes: int = RECORD_BYTES) -> Iterator[VerifiedLoad]:
         """At the end of the block, the broker must return to every ISR, and every record must be there."""
         # The consumer would otherwise create the offsets topic during the fault.
         self.cluster.admin.coordinator("verified-load")
-        with VerifiedLoad(self.cluster, TOPIC, RECORDS_PER_SECOND, RECORD_BYTES) as load:
+        with VerifiedLoad(self.cluster, TOPIC, RECORDS_PER_SECOND, record_bytes) as load:
             load.wait_for_every_partition()
             self.wait_until_back()
             yield load

@@ -11,7 +11,11 @@ MIN_SHARDS = 4
 VOTERS, BOOTSTRAP_SERVERS = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
 ONE_REPLICA = {f"{topic}.replication.factor": 1 for topic in INTERNAL_TOPICS}
 # A paused follower is not fenced, and stays in the ISR.
-KEEP_IN_ISR = {"broker.session.timeout.ms": 600_000, "replica.lag.time.max.ms": 600_000}
+KEEP_IN_ISR = {
+    "broker.session.timeout.ms": 600_000,
+    "replica.lag.time.max.ms": 600_000,
+    "millrace.sick.replica.standby.enable": False,
+}
 MIN_ISR_2 = {"min.insync.replicas": 2}
 
 

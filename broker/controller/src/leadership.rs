@@ -18,7 +18,7 @@ use crate::replication_rules::brokers_in_maintenance;
 const HANDOVER: &str = "millrace.handover";
 
 /// A single in-sync replica has no redundancy, whatever `min.insync.replicas` allows.
-const ISR_SIZE_MIN: usize = 2;
+pub const ISR_SIZE_MIN: usize = 2;
 
 /// The first is the best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

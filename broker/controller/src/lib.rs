@@ -43,8 +43,8 @@ use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
 pub use crate::leadership::{
-    can_be_spared, handover_feature, has_ready_successor, intact_successor, is_corrupt,
-    is_in_maintenance, is_on_standby, successor, supports_handover,
+    ISR_SIZE_MIN, can_be_spared, handover_feature, has_ready_successor, intact_successor,
+    is_corrupt, is_in_maintenance, is_on_standby, successor, supports_handover,
 };
 use crate::sessions::Sessions;
 

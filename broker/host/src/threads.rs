@@ -9,6 +9,8 @@ use crate::cgroup;
 const FILE_THREADS_PER_SHARD: usize = 32;
 /// More concurrent calls only wait in the queue of a disk.
 const FILE_THREADS_MAX: usize = 512;
+/// More than the syncs that the checkpoint of one store has in flight.
+const RING_THREADS_PER_DIRECTORY: usize = 1024;
 
 /// The lower of the cgroup's `pids.max` and `RLIMIT_NPROC`. Other processes may count toward both.
 pub fn limit() -> Option<usize> {
@@ -25,12 +27,23 @@ pub fn limit() -> Option<usize> {
     of_cgroups.chain(of_user).min()
 }
 
-/// The bound of the file threads. They take at most half of what the shards leave of the limit.
+/// Threads for files take at most half of what the shards leave of the limit.
+fn allowed(shards: usize, limit: Option<usize>) -> usize {
+    limit.map_or(usize::MAX, |limit| limit.saturating_sub(shards) / 2)
+}
+
+/// The bound of one ring's threads in the kernel. Its log directories share them, so a slow one must not fill them all.
+pub fn for_ring(directories: usize, shards: u32, limit: Option<usize>) -> u32 {
+    let allowed = allowed(shards as usize, limit) / shards as usize;
+    let count = (RING_THREADS_PER_DIRECTORY * directories).min(allowed);
+    u32::try_from(count.max(directories)).unwrap_or(u32::MAX)
+}
+
+/// The bound of the file threads.
 pub fn for_files(shards: u32, limit: Option<usize>) -> usize {
     let shards = shards as usize;
-    let allowed = limit.map_or(usize::MAX, |limit| limit.saturating_sub(shards) / 2);
     let wanted = (FILE_THREADS_PER_SHARD * shards).min(FILE_THREADS_MAX);
-    wanted.min(allowed)
+    wanted.min(allowed(shards, limit))
 }
 
 #[cfg(test)]

@@ -18,6 +18,8 @@ const PAUSE_MS: (u64, u64) = (400, 900);
 pub(crate) struct Service {
     /// When the last write of each partition began that had the usual latency.
     served_at: RefCell<BTreeMap<PartitionId, Duration>>,
+    /// When each partition last acknowledged a write, and its longest time without one.
+    gaps: RefCell<BTreeMap<PartitionId, (Duration, Duration)>>,
     /// Earlier writes do not count.
     steady_since: Cell<Duration>,
     last_disturbance: RefCell<String>,
@@ -31,6 +33,12 @@ impl Service {
         let served_at = partitions.iter().map(|id| (*id, Duration::ZERO));
         Rc::new(Self {
             served_at: RefCell::new(served_at.collect()),
+            gaps: RefCell::new(
+                partitions
+                    .iter()
+                    .map(|id| (*id, (now, Duration::ZERO)))
+                    .collect(),
+            ),
             steady_since: Cell::new(now),
             last_disturbance: RefCell::default(),
             suspect,
@@ -47,6 +55,15 @@ impl Service {
         let end = self.steady_since.get() + length;
         let is_missing = self.served_at.borrow().values().any(|at| *at < end);
         is_missing.then(|| self.last_disturbance.borrow().clone())
+    }
+
+    /// In the order of the partitions' indexes.
+    pub(crate) fn longest_gaps(&self, now: Duration) -> Vec<Duration> {
+        let gaps = self.gaps.borrow();
+        Vec::from_iter(
+            gaps.values()
+                .map(|(last, longest)| (now - *last).max(*longest)),
+        )
     }
 
     pub(crate) fn stop(&self) {
@@ -72,6 +89,12 @@ async fn run(client: Rc<Client>, id: PartitionId, service: Rc<Service>) {
         let began = env.world.now();
         let offset = client.write(id, 1).await;
         let latency = env.world.now() - began;
+        if offset.is_some()
+            && let Some((last, longest)) = service.gaps.borrow_mut().get_mut(&id)
+        {
+            *longest = (env.world.now() - *last).max(*longest);
+            *last = env.world.now();
+        }
         let image = env.controller.image();
         let partition = image.partition(id).unwrap();
         let mut others =

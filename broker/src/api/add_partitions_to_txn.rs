@@ -37,7 +37,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
     let mut response = AddPartitionsToTxnResponse::default();
     if version >= BATCHED_FROM_VERSION {
         call.exempt();
-        response.results_by_transaction = add_for_broker(&call, request.transactions).await;
+        let deadline = batches::deadline_of(request.timeout_ms);
+        response.results_by_transaction =
+            add_for_broker(&call, request.transactions, deadline).await;
     } else {
         let transaction = AddPartitionsToTxnTransaction {
             transactional_id: request.v3_and_below_transactional_id,
@@ -55,9 +57,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
 async fn add_for_broker(
     call: &Call,
     transactions: Vec<AddPartitionsToTxnTransaction>,
+    deadline: Option<Duration>,
 ) -> Vec<AddPartitionsToTxnResult> {
     let version = call.header.api_version;
-    let deadline = batches::deadline_of(call.client_id(), transactions.len() > 1);
     let shard = Rc::clone(&call.connection.shard);
     let add_one = move |(position, transaction)| {
         let shard = Rc::clone(&shard);

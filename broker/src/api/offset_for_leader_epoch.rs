@@ -14,14 +14,16 @@ use protocol::messages::{
 };
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
+use runtime::clock;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::healing::INTACT_LOG_EPOCH;
 use crate::partition::Access;
 use crate::replication::handover::push;
+use crate::replication::sickness;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
-use crate::watchdog::reachability;
+use crate::watchdog::{DirectoryCondition, reachability};
 
 /// The largest epoch not above the requested one, and its end offset; `None` if there is none.
 type EpochEnd = Option<(i32, i64)>;
@@ -59,8 +61,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         Access::Read
     };
     if access == Access::Probe && is_node {
-        let delay = crate::disks::write_delay(shard);
-        response.write_delay_ms = i32::try_from(delay.as_millis()).unwrap_or(i32::MAX);
+        sickness::reports::receive(shard, &request.report);
+        let is_strained = |it: &DirectoryCondition| it.findings().is_strained(clock::latest());
+        response.is_strained = shard.condition.directories.iter().any(is_strained);
         if request.tests_listener {
             let state = reachability::test_listener(shard, request.replica_id).await;
             response.listener_state = state as i8;

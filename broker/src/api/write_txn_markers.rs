@@ -55,9 +55,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
             topics,
         });
     }
-    let mut pairs = request.markers.windows(2);
-    let has_several_producers = pairs.any(|pair| pair[0].producer_id != pair[1].producer_id);
-    let deadline = batches::deadline_of(call.client_id(), has_several_producers);
+    let deadline = batches::deadline_of(request.timeout_ms);
     let written = markers::write(shard, to_write, deadline).await;
     for ((result, topic, partition), written) in positions.into_iter().zip(written) {
         let partition_result = &mut response.markers[result].topics[topic].partitions[partition];

@@ -423,18 +423,27 @@ impl<M: Coordinated> Running<M> {
         let journal_bytes = batches.iter().map(journal_bytes_of).sum();
         let running = Rc::clone(self);
         self.queued_transactions.borrow_mut().extend(transaction);
-        append_order::enter(shard, Source::Coordinators, journal_bytes, move |shard| {
-            if transaction.is_some() {
-                let oldest = running.queued_transactions.borrow_mut().pop_front();
-                assert_eq!(oldest, transaction, "decisions enter the log in order");
-            }
-            let end = running.append_now(&batches, wall_ms);
-            // Unload immediately, so that no later decision is appended after the missing records.
-            if let Err(error) = end {
-                running.unload(shard, error);
-            }
-            std::future::ready(end)
-        })
+        let id = self.partition.log().id().partition_id();
+        shard.load.list(id, &self.partition);
+        let directory = append_order::directory_of(shard, id);
+        append_order::enter(
+            shard,
+            directory,
+            Source::Coordinators,
+            journal_bytes,
+            move |shard| {
+                if transaction.is_some() {
+                    let oldest = running.queued_transactions.borrow_mut().pop_front();
+                    assert_eq!(oldest, transaction, "decisions enter the log in order");
+                }
+                let end = running.append_now(&batches, wall_ms);
+                // Unload immediately, so that no later decision is appended after the missing records.
+                if let Err(error) = end {
+                    running.unload(shard, error);
+                }
+                std::future::ready(end)
+            },
+        )
     }
 
     /// Returns the offset after the batches.
@@ -468,9 +477,10 @@ pub(crate) fn append_all(
 /// Returns the log end offset including all earlier decisions: appends that wait for journal space
 /// complete first.
 pub(super) async fn end_of_log(shard: &Rc<Shard>, partition: &Rc<Partition>) -> i64 {
+    let directory = append_order::directory_of(shard, partition.log().id().partition_id());
     let partition = Rc::clone(partition);
     let end = move |_: &Rc<Shard>| std::future::ready(partition.log().end_offset());
-    append_order::enter(shard, Source::Coordinators, 0, end).await
+    append_order::enter(shard, directory, Source::Coordinators, 0, end).await
 }
 
 fn batch_options(transaction: Option<Transaction>) -> BatchOptions {

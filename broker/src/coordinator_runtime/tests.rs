@@ -76,7 +76,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
 #[test]
 fn a_read_waits_for_writes_that_wait_for_journal_space() {
     with_coordinator::<Transactions, _>(async |shard, running| {
-        let full = append_order::hold(&shard).await;
+        let full = append_order::hold(&shard, 0).await;
         let request = InitRequest {
             transactional_id: "id".to_owned(),
             timeout_ms: 1000,
@@ -303,7 +303,7 @@ fn a_marker_that_has_missed_its_deadline_is_not_appended_later() {
         let id = PartitionId::new(image.topic("t").unwrap().id, 0);
         shard.apply_image(image, Placement::new(1), &ImageChange::default());
         let partition = shard.partition(id).await.unwrap();
-        let full = append_order::hold(&shard).await;
+        let full = append_order::hold(&shard, 0).await;
         let deadline = Some(clock::monotonic() + SHORT_WAIT);
         let written = markers::write(&shard, vec![(id, COMMIT)], deadline).await;
         assert_eq!(written, [Err(ErrorCode::RequestTimedOut)]);
@@ -337,7 +337,7 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
             );
             let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
-            let full = is_journal_full.then_some(append_order::hold(&shard).await);
+            let full = is_journal_full.then_some(append_order::hold(&shard, 0).await);
             let late = markers::write(&shard, vec![(id, COMMIT)], None);
             let offset = OffsetToCommit {
                 topic: Arc::clone(&topic.name),

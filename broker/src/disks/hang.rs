@@ -3,7 +3,6 @@
 //! It counts checks rather than time, so that a paused process does not mistake its disk for hung.
 
 use std::cell::Cell;
-use std::time::Duration;
 
 /// A write that takes this long delays clients as much as a leader election.
 const STALL_SECONDS: u64 = 5;
@@ -31,11 +30,6 @@ impl HangDetector {
         let is_same = self.write.replace(write) == write && write.is_some();
         let seconds = if is_same { self.seconds.get() + 1 } else { 0 };
         self.seconds.set(seconds);
-    }
-
-    /// For how long the same write has been in flight, at least.
-    pub(super) fn waiting_time(&self) -> Duration {
-        Duration::from_secs(self.seconds.get())
     }
 
     pub(super) fn is_hung(&self) -> bool {

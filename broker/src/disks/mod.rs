@@ -18,7 +18,6 @@ pub(crate) mod start;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use config::Settings;
 use foldhash::HashMap;
@@ -30,13 +29,12 @@ use protocol::types::Uuid;
 use runtime::event::Event;
 use runtime::tasks;
 use storage::log::Log;
-use storage::store::{Purpose, Store, WriteCounts};
+use storage::store::Store;
 
 use self::hang::HangDetector;
 use self::moves::MoveState;
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
-use crate::watchdog::Writes;
 
 /// The part of the broker's memory that the producer state of all replicas may take.
 const PRODUCER_STATE_ONE_IN: u64 = 16;
@@ -50,10 +48,6 @@ pub(crate) struct Disk {
     hang: HangDetector,
     /// This shard's journal has failed or hangs.
     is_failing: Cell<bool>,
-    /// What had been written at the last report to the watchdog.
-    reported: Cell<WriteCounts>,
-    /// What replicas have appended in order to join the ISR, and has not been reported as written.
-    catch_up_bytes: Cell<u64>,
 }
 
 /// The log directories of a shard. A directory is identified by its index in `all`.
@@ -79,21 +73,9 @@ impl Disk {
         self.store().is_some_and(|store| store.lacks_space())
     }
 
-    /// Returns what was written since the last call.
-    fn take_writes(&self, store: &Store) -> Writes {
-        let now = store.write_counts();
-        let before = self.reported.replace(now);
-        let written = |purpose| now.of(purpose).bytes - before.of(purpose).bytes;
-        let bytes = written(Purpose::Journal) + written(Purpose::Direct);
-        let catch_up_bytes = self.catch_up_bytes.get().min(bytes);
-        self.catch_up_bytes.update(|left| left - catch_up_bytes);
-        Writes {
-            commits: now.commits() - before.commits(),
-            commit_time: now.of(Purpose::Journal).time - before.of(Purpose::Journal).time,
-            oldest_commit: self.hang.waiting_time(),
-            bytes,
-            catch_up_bytes,
-        }
+    /// Whether a write has been in flight for some seconds.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.hang.is_stalled()
     }
 
     /// Records whether this shard can write to the directory. Called every second.
@@ -127,8 +109,6 @@ impl Disks {
             store,
             hang: HangDetector::new(timeout_ms),
             is_failing: Cell::default(),
-            reported: Cell::default(),
-            catch_up_bytes: Cell::default(),
         };
         Self {
             all: stores.into_iter().map(disk).collect(),
@@ -146,7 +126,7 @@ impl Disks {
         self.all.iter().filter_map(Disk::store)
     }
 
-    fn online(&self) -> impl Iterator<Item = (usize, &Rc<Store>)> {
+    pub(crate) fn online(&self) -> impl Iterator<Item = (usize, &Rc<Store>)> {
         self.all
             .iter()
             .enumerate()
@@ -161,14 +141,8 @@ impl Disks {
         })
     }
 
-    /// A hung directory that is online delays the appends to the others too, once its journal is full.
-    fn is_any_hung(&self) -> bool {
-        self.online()
-            .any(|(dir_index, _)| self.all[dir_index].hang.is_hung())
-    }
-
     /// Returns the index of the directory with this id from the metadata.
-    fn with_id(&self, id: Uuid) -> Option<usize> {
+    pub(crate) fn with_id(&self, id: Uuid) -> Option<usize> {
         let is_match = |dir_id: &Uuid| aliases(*dir_id).contains(&id);
         let mut all = self.all.iter();
         all.position(|disk| disk.dir.id.get().is_some_and(is_match))
@@ -220,32 +194,9 @@ pub(crate) fn write_fault(shard: &Shard, assignment: &PartitionImage) -> Option<
     if disk.store().is_none_or(|store| store.is_failed()) {
         Some("their log directory has failed. Repair the disk, and restart the broker")
     } else {
-        disk.hang
-            .is_stalled()
+        disk.is_stalled()
             .then_some("a write to their log directory does not complete. Check the disk")
     }
-}
-
-/// Records an append of a follower outside the ISR. One on standby is there to show whether its disk is still slow.
-pub(crate) fn note_catch_up(shard: &Shard, log: &Log, bytes: usize) {
-    let image = shard.image();
-    let is_on_standby = image
-        .partition(log.id().partition_id())
-        .is_some_and(|partition| {
-            controller::is_on_standby(&image, partition, shard.settings.node_id)
-        });
-    if !is_on_standby {
-        let disk = &shard.disks.all[shard.disks.of(log)];
-        disk.catch_up_bytes.update(|sum| sum + bytes as u64);
-    }
-}
-
-/// The longest recent delay of writes to an online directory, from which a peer decides whether this broker is well.
-pub(crate) fn write_delay(shard: &Shard) -> Duration {
-    let online = shard.disks.online();
-    let delays =
-        online.map(|(dir_index, _)| shard.condition.directories[dir_index].findings().delay);
-    delays.max().unwrap_or_default()
 }
 
 /// Whether a hung directory may be taken offline. A hang may end, whereas offline lasts until a restart. So the
@@ -288,7 +239,6 @@ pub(crate) fn check_all(shard: &Shard) {
             }
         }
         if !disk.dir.is_offline() {
-            shard.condition.directories[dir_index].report_writes(disk.take_writes(store));
             store.on_second_elapsed();
         } else if !store.is_failed() {
             store.abandon();

@@ -25,8 +25,6 @@ use crate::shard::{Shard, append_order};
 const STEP: Duration = Duration::from_millis(100);
 /// How often a move that waits for its turn or for a repair checks its log.
 const WAIT_INTERVAL: Duration = Duration::from_secs(1);
-/// The longest time for which the final step pauses the appends of its shard.
-const HOLD_MAX: Duration = Duration::from_secs(5);
 const AWAITS_REPAIR: &str = "the replica is corrupt, and moves when it has been repaired; see the warnings with activity=replica_recovery";
 
 #[derive(Debug, Default)]
@@ -192,18 +190,6 @@ fn check_may_continue(
     Err(io::Error::other(obstacle))
 }
 
-/// Runs the final step, during which the log rejects appends. So the appends of the shard wait for it, unless it takes so
-/// long that one of the two disks may hang.
-async fn finish(shard: &Rc<Shard>, copy: &mut Move) -> Result<bool, MoveError> {
-    let held = append_order::hold(shard).await;
-    let releasing = async move {
-        tasks::sleep(HOLD_MAX).await;
-        drop(held);
-        future::pending().await
-    };
-    future::or(copy.finish(), releasing).await
-}
-
 async fn attempt(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -247,7 +233,7 @@ async fn attempt(
             disks.schedule_assignment_check();
             if is_recorded() {
                 log.store().checkpoint().await?; // shortens the checkpoint that blocks appends
-                if finish(shard, &mut copy).await? {
+                if append_order::hold_for_move(shard, id, copy.finish()).await? {
                     return Ok(());
                 }
             } else {

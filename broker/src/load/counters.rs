@@ -78,7 +78,7 @@ pub(super) struct ClientCounts {
 #[derive(Debug, Default)]
 pub(crate) struct LoadCounters {
     /// The shard's partitions that the next sample has to visit.
-    pub(super) active: RefCell<Vec<PartitionId>>,
+    pub(crate) active: RefCell<Vec<PartitionId>>,
     /// The bytes that the shard's consumers have fetched, from partitions of any shard.
     pub(super) fetched: RefCell<HashMap<PartitionId, usize>>,
     pub(super) clients: RefCell<ClientCounts>,
@@ -95,7 +95,7 @@ impl LoadCounters {
     }
 
     #[inline]
-    pub(super) fn list(&self, id: PartitionId, partition: &Partition) {
+    pub(crate) fn list(&self, id: PartitionId, partition: &Partition) {
         if !partition.load.is_listed.replace(true) {
             self.active.borrow_mut().push(id);
         }

@@ -63,19 +63,19 @@ fn overridden_settings(shard: &Shard) -> Vec<OverriddenSetting> {
 }
 
 fn slow_directories(shard: &Shard) -> Vec<SlowDirectory> {
+    let now = runtime::clock::monotonic();
     let directories = shard.disks.all.iter().zip(&shard.condition.directories);
     let online = directories.filter(|(disk, _)| !disk.dir.is_offline());
     let slow = online.filter_map(|(disk, condition)| {
         let findings = condition.findings();
-        let present_cause = findings.symptom.map(|symptom| symptom.cause);
-        let cause = findings.sickness.or(present_cause)?;
-        let delay_ms = u64::try_from(findings.delay.as_millis()).unwrap_or(u64::MAX);
+        let cause = findings.sickness(now).or(findings.symptom(now))?;
+        let delay_ms = u64::try_from(findings.longest_wait(now).as_millis()).unwrap_or(u64::MAX);
         Some(SlowDirectory {
             directory: disk.dir.path.display().to_string(),
             cause: cause.description().to_owned(),
             is_unreachable: cause == Cause::Unreachable,
             delay_ms: (cause != Cause::Unreachable).then_some(delay_ms),
-            is_sick: findings.sickness.is_some(),
+            is_sick: findings.sickness(now).is_some(),
         })
     });
     slow.collect()

@@ -85,12 +85,7 @@ pub(super) async fn reclaim(shard: Rc<Shard>) {
             continue;
         }
         let owners = (0..shard.mailbox.lanes().shards()).map(|owner| (owner, ()));
-        let after_appends = |owner: Rc<Shard>, ()| {
-            append_order::enter(&owner, Source::Background, 0, |owner| {
-                appends_are_durable(Rc::clone(owner))
-            })
-        };
-        on_owners(&shard, owners, after_appends).await;
+        on_owners(&shard, owners, appends_are_durable).await;
         for (_, entry) in &mut *waiting.all.borrow_mut() {
             if is_due(entry) {
                 entry.charge.shrink_to(entry.kept_bytes);
@@ -100,8 +95,11 @@ pub(super) async fn reclaim(shard: Rc<Shard>) {
     }
 }
 
-/// Waits until what this shard has appended as a leader is durable, or has failed.
-async fn appends_are_durable(owner: Rc<Shard>) -> Vec<()> {
+/// Waits until what this shard has appended or queued as a leader is durable, or has failed.
+async fn appends_are_durable(owner: Rc<Shard>, (): ()) -> Vec<()> {
+    for directory in 0..owner.disks.all.len() {
+        append_order::enter(&owner, directory, Source::Background, 0, |_| async {}).await;
+    }
     let mut unwritten = Vec::new();
     for (_, partition) in owner.partitions.all_open() {
         let end = partition.log().end_offset();

@@ -219,6 +219,12 @@ impl Followers {
             .filter_map(|follower| follower.end_offset)
     }
 
+    /// The followers that have every record, and are not in the ISR.
+    pub(crate) fn complete_outside_isr(&self, log_end: i64) -> impl Iterator<Item = i32> {
+        let outside = (self.followers.keys().copied()).filter(|id| !self.is_in_maximal_isr(*id));
+        outside.filter(move |id| self.end_offset_of(*id) >= Some(log_end))
+    }
+
     /// The members of the ISR that lack records, each with the time since it was last caught up.
     pub(crate) fn lags(&self, at: LeaderSnapshot) -> impl Iterator<Item = (i32, Duration)> {
         let behind = self.followers.iter().filter(move |(id, follower)| {
@@ -328,14 +334,19 @@ impl Followers {
     }
 
     /// Whether a repetition of this fetch would change nothing but its time: it is recorded, and the follower is in the
-    /// ISR.
-    pub(crate) fn is_settled(&self, id: i32, fetch: FollowerFetch) -> bool {
+    /// ISR or `stays_out` of it.
+    pub(crate) fn is_settled(
+        &self,
+        id: i32,
+        fetch: FollowerFetch,
+        stays_out: impl Fn() -> bool,
+    ) -> bool {
         let is_recorded = self.followers.get(&id).is_some_and(|follower| {
             follower.end_offset == Some(fetch.fetch_offset)
                 && follower.start_offset == fetch.log_start_offset
                 && follower.broker_epoch == fetch.broker_epoch
         });
-        is_recorded && self.isr.members.contains(&id)
+        is_recorded && (self.isr.members.contains(&id) || stays_out())
     }
 
     /// Whether a fetch follows on from the follower's previous one. The first does not, nor does one that was delayed on
@@ -435,6 +446,17 @@ impl Followers {
         assert!(!lagging.contains(&self.leader_id), "a leader never lags");
         self.propose(members);
         true
+    }
+
+    /// Proposes to remove a follower from the ISR that has this partition epoch. Returns whether there is a new proposal.
+    pub(crate) fn maybe_remove(&mut self, id: i32, partition_epoch: i32) -> bool {
+        let may_propose =
+            self.proposed_isr.is_none() && self.isr.partition_epoch == partition_epoch;
+        if may_propose {
+            let others = self.isr.members.iter().filter(|member| **member != id);
+            self.propose(others.copied().collect());
+        }
+        may_propose
     }
 
     fn propose(&mut self, members: Vec<i32>) {
@@ -636,14 +658,18 @@ mod tests {
     #[test]
     fn only_a_recorded_fetch_of_an_isr_member_need_not_be_repeated() {
         let mut followers = led_by_1(&[1, 2], 10);
-        assert!(!followers.is_settled(2, fetch(0, 10)));
+        assert!(!followers.is_settled(2, fetch(0, 10), || false));
         assert!(!followers.is_continued_by(2, fetch(0, 10)));
         for id in [2, 3] {
             followers.fetched(id, fetch(0, 10), at(10, 1));
         }
-        assert!(followers.is_settled(2, fetch(0, 10)));
-        assert!(!followers.is_settled(2, fetch(5, 10)));
-        assert!(!followers.is_settled(3, fetch(0, 10)), "it has to join");
+        assert!(followers.is_settled(2, fetch(0, 10), || false));
+        assert!(!followers.is_settled(2, fetch(5, 10), || false));
+        assert!(
+            !followers.is_settled(3, fetch(0, 10), || false),
+            "it has to join"
+        );
+        assert!(followers.is_settled(3, fetch(0, 10), || true));
         assert!(followers.is_continued_by(2, fetch(0, 11)));
         assert!(!followers.is_continued_by(2, fetch(0, 9)));
     }

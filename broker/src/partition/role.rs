@@ -354,11 +354,6 @@ impl Partition {
         }
     }
 
-    /// See [`Followers::is_settled`].
-    pub(crate) fn is_follower_settled(&self, id: i32, fetch: FollowerFetch) -> bool {
-        self.with_followers(|followers, _| followers.is_settled(id, fetch)) == Some(true)
-    }
-
     /// Waits until all live followers have deleted their records before an offset.
     ///
     /// # Errors

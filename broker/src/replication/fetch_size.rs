@@ -27,6 +27,8 @@ const BASE_FACTOR_MAX: usize = 32;
 const ROUND_TIME_MAX: Duration = Duration::from_millis(250);
 /// With pipelining on a long link, the bytes of this many round trips may be on their way, even if that takes longer.
 const ROUND_TRIPS_UNWRITTEN: u32 = 3;
+/// So may those of this many writes on a disk with a high latency: a record waits for one, takes one, and needs a commit.
+const WRITES_UNWRITTEN: usize = 4;
 /// With pipelining, small responses come between the large ones. They count only after this time without a large one.
 const GROWTH_KEPT_FOR: Duration = Duration::from_secs(1);
 /// A partition that gets no records for this long has no backlog.
@@ -133,6 +135,8 @@ pub(super) struct Round {
     pub(super) response_time: Duration,
     /// From its request until it was written.
     pub(super) time: Duration,
+    /// What keeps a log directory with a high latency busy. It is zero if there is none.
+    pub(super) slow_disk_bytes: usize,
     /// Some of its records may be subject to a replication throttle.
     pub(super) is_throttled: bool,
 }
@@ -275,7 +279,9 @@ impl FetchSize {
         } else {
             self.bytes_in_time.min(largest).max(self.response_usual)
         };
-        self.extra_wanted = bytes_max.min(GROWTH_FACTOR * round.bytes) - self.response_base;
+        let for_disk = (WRITES_UNWRITTEN * round.slow_disk_bytes).min(largest);
+        let wanted = bytes_max.min(GROWTH_FACTOR * round.bytes).max(for_disk);
+        self.extra_wanted = wanted - self.response_base;
     }
 }
 
@@ -304,6 +310,7 @@ mod tests {
                 bytes,
                 response_time: Duration::from_millis(millis),
                 time: Duration::from_millis(millis),
+                slow_disk_bytes: 0,
                 is_throttled,
             };
             size.end_round(round, Duration::ZERO);
@@ -327,6 +334,7 @@ mod tests {
                 bytes,
                 response_time: Duration::from_millis(1),
                 time: Duration::from_millis(millis),
+                slow_disk_bytes: 0,
                 is_throttled: false,
             };
             size.end_round(round, Duration::from_millis(now_ms));
@@ -357,6 +365,7 @@ mod tests {
                 bytes: in_flight as usize * bytes,
                 response_time: time,
                 time,
+                slow_disk_bytes: 0,
                 is_throttled: false,
             };
             size.received(id(0), bytes, false, Duration::ZERO);
@@ -382,6 +391,7 @@ mod tests {
             bytes: 0,
             response_time: Duration::ZERO,
             time: Duration::ZERO,
+            slow_disk_bytes: 0,
             is_throttled: false,
         };
         size.end_round(idle, Duration::ZERO);
@@ -409,6 +419,7 @@ mod tests {
             bytes: 8 * MIB,
             response_time: Duration::from_secs(16),
             time: Duration::from_secs(16),
+            slow_disk_bytes: 0,
             is_throttled: false,
         };
         size.end_round(round, Duration::ZERO);

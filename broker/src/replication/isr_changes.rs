@@ -21,7 +21,7 @@ use protocol::partition_id::PartitionId;
 use crate::disks::healing;
 use crate::partition::followers::{Followers, Isr};
 use crate::replication::handover::push;
-use crate::replication::leader;
+use crate::replication::{leader, sickness};
 use crate::shard::Shard;
 use crate::shard::stalls::{StallDetail, StallKind};
 
@@ -254,7 +254,7 @@ fn is_resolved_by_metadata(error: ErrorCode) -> bool {
     )
 }
 
-/// Periodically proposes to remove lagging followers from the ISR, until the shard stops.
+/// Periodically proposes to remove lagging and sick followers from the ISR, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
     let interval = (shard.settings.replication.lag_max / 2)
         .clamp(LAG_CHECK_INTERVAL_MIN, LAG_CHECK_INTERVAL_MAX);
@@ -269,6 +269,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
             let Some(partition) = shard.partitions.get(id) else {
                 continue;
             };
+            sickness::shrink_isr(&shard, id, &partition);
+            leader::wake_returning(&shard, id, &partition);
             if healing::may_be_unreachable(&shard, &partition) {
                 let now = runtime::clock::latest();
                 let since = silent_before.get(&id).copied();

@@ -10,6 +10,7 @@ use storage::log::{LogPart, LogSlice, gap};
 
 use crate::partition::followers::FollowerFetch;
 use crate::partition::{CommitRules, Partition};
+use crate::replication::sickness;
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::shard::Shard;
 
@@ -82,9 +83,9 @@ pub(crate) fn fetched(
     }
 }
 
-/// The offset that a follower needs to join the ISR. One on standby stays out while the ISR can spare it. It may be unable
-/// to append, and would leave and join for as long as the high watermark stands still. So even then it joins only if it has
-/// every record, or if that commits more of them.
+/// The offset that a follower needs to join the ISR. One that is kept out joins only if the ISR cannot spare it, or to replace
+/// a worse member. It may be unable to append, and would leave and join for as long as the high watermark stands still. So
+/// even then it joins only if it has every record, or if that commits more of them.
 fn offset_to_join(
     shard: &Shard,
     id: PartitionId,
@@ -92,20 +93,45 @@ fn offset_to_join(
     follower: i32,
 ) -> Option<i64> {
     let (image, high_watermark) = (shard.image(), partition.high_watermark().get());
-    let on_standby = image
+    let kept_out = image
         .partition(id)
-        .filter(|assignment| controller::is_on_standby(&image, assignment, follower));
-    let Some((assignment, topic)) = on_standby.zip(image.topic_by_id(id.topic_id)) else {
+        .filter(|assignment| sickness::is_kept_out(shard, assignment, follower));
+    let Some((assignment, topic)) = kept_out.zip(image.topic_by_id(id.topic_id)) else {
         return Some(high_watermark);
     };
     let min_isr = shard.topic_config(&image, topic).min_insync_replicas as usize;
     let end_offset = partition.log().end_offset();
+    let commits_more = end_offset.min(high_watermark + 1);
     if controller::can_be_spared(&image, assignment, follower, min_isr) {
-        None
+        sickness::is_wanted(shard, id, partition, follower).then_some(commits_more)
     } else if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
-        Some(end_offset.min(high_watermark + 1))
+        Some(commits_more)
     } else {
         Some(end_offset)
+    }
+}
+
+/// Whether a follower's session need not repeat this fetch while the partition is idle.
+pub(crate) fn is_settled(
+    shard: &Shard,
+    partition: &Partition,
+    follower: Follower,
+    fetch: FollowerFetch,
+) -> bool {
+    let id = partition.log().id().partition_id();
+    let stays_out = || offset_to_join(shard, id, partition, follower.id).is_none();
+    partition.with_followers(|all, _| all.is_settled(follower.id, fetch, stays_out)) == Some(true)
+}
+
+/// Has the idle followers fetch again that no longer stay out of the ISR.
+pub(super) fn wake_returning(shard: &Shard, id: PartitionId, partition: &Partition) {
+    let image = shard.image();
+    let returns = partition.with_followers(|followers, at| {
+        let mut idle = followers.complete_outside_isr(at.log_end);
+        idle.any(|one| image.is_active(one) && offset_to_join(shard, id, partition, one).is_some())
+    });
+    if returns == Some(true) {
+        partition.log().watchers().interrupt();
     }
 }
 
@@ -188,8 +214,9 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
     let is_isr_eligible = |follower| {
         let assignment = topic.partition(id.index);
         assignment.is_some_and(|assignment| {
-            image.is_replica_online(assignment, follower)
-                || controller::is_corrupt(&image, assignment, follower)
+            (image.is_replica_online(assignment, follower)
+                || controller::is_corrupt(&image, assignment, follower))
+                && !sickness::is_kept_out(shard, assignment, follower)
         })
     };
     partition.commit_replicated(&CommitRules {

@@ -1,8 +1,8 @@
 //! Replication of the partitions that one shard owns. Shell.
 //!
 //! As a follower, the shard fetches over one connection to each leader (`fetcher`). As a leader, it tracks the progress
-//! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). It gives way through `handover`,
-//! and takes over after a start through `lost_records`. A partition with a single replica bypasses all of this.
+//! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`), also for `sickness`. It gives way
+//! through `handover`, and takes over after a start through `lost_records`. A partition with a single replica bypasses all of this.
 
 mod fetch_size;
 pub(crate) mod fetcher;
@@ -19,6 +19,7 @@ mod receive;
 mod removal;
 mod requests;
 pub(crate) mod response;
+pub(crate) mod sickness;
 pub(crate) mod throttle;
 mod update;
 
@@ -37,6 +38,7 @@ use crate::replication::isr_changes::IsrChanges;
 use crate::replication::lost_records::LostRecords;
 use crate::replication::peers::Peers;
 use crate::replication::removal::Removals;
+use crate::replication::sickness::Sickness;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
 
@@ -50,6 +52,7 @@ pub(crate) struct Replication {
     pub(crate) isr_changes: IsrChanges,
     pub(crate) removals: Removals,
     pub(crate) peers: Peers,
+    pub(crate) sickness: Sickness,
     throttles: Throttles,
     lost_records: LostRecords,
     handovers: Handovers,
@@ -100,6 +103,11 @@ pub(crate) fn partition_changed(
     let node_id = shard.settings.node_id;
     if shard.owner_of(id) == shard.index {
         healing::assignment_changed(shard, topic, index, before.is_none());
+        if let Some(before) =
+            before.filter(|it| it.leader != node_id && assignment.leader == node_id)
+        {
+            sickness::took_over(shard, assignment, before.leader);
+        }
     }
     let has_replica = assignment.replicas.contains(&node_id);
     let was_single_replica = before.is_none_or(|before| before.replicas.len() <= 1);

@@ -28,7 +28,7 @@ use crate::shard::stalls::{StallDetail, StallKind};
 /// How long the next request waits for one of several log directories.
 const WAIT_WITH_SEVERAL_DIRS: Duration = Duration::from_millis(50);
 /// The wait when there is only one log directory. It is longer, because no other partition could make progress.
-const WAIT_WITH_ONE_DIR: Duration = Duration::from_secs(1);
+const WAIT_WITH_ONE_DIR: Duration = Duration::from_secs(3);
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A new leader's metadata reaches the brokers at different times, and no record is committed meanwhile.
 const SOON: Duration = Duration::from_millis(20);

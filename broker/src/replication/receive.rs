@@ -122,6 +122,7 @@ impl Fetcher {
             bytes,
             response_time: clock::latest().saturating_sub(sent.at),
             time: Duration::ZERO,
+            slow_disk_bytes: 0,
             is_throttled: false,
         };
         for topic in &response.responses {
@@ -148,6 +149,9 @@ impl Fetcher {
             return None;
         }
         round.bytes *= 1 + in_flight;
+        round.slow_disk_bytes = slow_disk_bytes(shard)
+            .filter(|_| !round.is_throttled)
+            .unwrap_or(0);
         Some(Rc::new(OpenRound {
             size: Rc::clone(&self.size),
             round,
@@ -261,6 +265,14 @@ impl Fetcher {
             }
         }
     }
+}
+
+fn slow_disk_bytes(shard: &Shard) -> Option<usize> {
+    let stores = shard.disks.stores();
+    let bytes = stores
+        .filter_map(|store| store.scheduler().bytes_for_high_latency())
+        .max()?;
+    usize::try_from(bytes).ok()
 }
 
 /// Takes the disk space for fetched records, or else discards them. Returns whether it has discarded them.

@@ -294,8 +294,6 @@ impl Update {
         let mut rest = &fetched.records[..];
         if !rest.is_empty() && !self.is_history {
             self.partition.log().note_produced(rest.len());
-        } else if !rest.is_empty() {
-            crate::disks::note_catch_up(shard, self.partition.log(), rest.len());
         }
         loop {
             let bytes = batch_rules::appendable_bytes(rest, self.before.leader_epoch);

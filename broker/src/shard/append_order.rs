@@ -1,5 +1,6 @@
-//! Keeps the appends of a shard in order while its journal or its backlog is full. Shell.
+//! Keeps a shard's appends to one log directory in order while its journal or its backlog is full. Shell.
 //!
+//! Each directory has its own queue, so the order holds for each partition.
 //! While there is room an append runs immediately. Otherwise it is queued in its own task, and so is every append that
 //! arrives while others are queued. Only a small one may overtake, and never an append of its own source.
 //! A client that has timed out retries on a new connection, so no client overtakes an append that has waited that long.
@@ -12,7 +13,10 @@ use std::rc::Rc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use runtime::clock;
+use futures_lite::future;
+use protocol::partition_id::PartitionId;
+use runtime::{clock, tasks};
+use storage::store::Store;
 
 use crate::shard::Shard;
 use crate::shard::semaphore::Semaphore;
@@ -22,6 +26,8 @@ const SMALL_ROOM_MAX: u64 = 4096;
 /// The longest wait of an append that clients may overtake. It is below the request timeouts of clients, because a
 /// retry that passed its original would leave the original behind later records.
 const OVERTAKEN_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The longest that the last step of a move holds the appends. After that one of the two disks may hang.
+const HOLD_MAX: Duration = Duration::from_secs(5);
 
 /// The appends of one source keep their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,9 +54,17 @@ impl Source {
     }
 }
 
-/// The queue of appends that wait for room in the journal.
+/// The queues of one shard, in the order of `log.dirs`.
 #[derive(Debug)]
 pub(crate) struct AppendOrder {
+    queues: Vec<Queue>,
+    /// The partition that is in the last step of a move, and the directory whose queue it keeps until the end.
+    moving: Cell<Option<(PartitionId, usize)>>,
+}
+
+/// The appends that wait for room in one log directory.
+#[derive(Debug)]
+struct Queue {
     /// The number of queued appends that have not run yet, for the sources that have any.
     queued: RefCell<BTreeMap<Source, usize>>,
     /// One permit: the turn of the oldest queued append.
@@ -59,21 +73,35 @@ pub(crate) struct AppendOrder {
     oldest_queued_at: Cell<Option<Duration>>,
 }
 
-impl Default for AppendOrder {
-    fn default() -> Self {
-        Self {
+impl AppendOrder {
+    pub(crate) fn new(directories: usize) -> Self {
+        let queue = |_| Queue {
             queued: RefCell::default(),
             turn: Semaphore::new(1),
             oldest_queued_at: Cell::new(None),
+        };
+        Self {
+            queues: (0..directories).map(queue).collect(),
+            moving: Cell::new(None),
         }
     }
 }
 
-/// Runs `append` now, or once the journal has room and the appends before it have run. `room` is the journal space
+/// The index of the log directory whose queue the appends to a partition take.
+pub(crate) fn directory_of(shard: &Shard, id: PartitionId) -> usize {
+    match shard.append_order.moving.get() {
+        Some((moving, directory)) if moving == id => directory,
+        _ if shard.disks.all.len() == 1 => 0,
+        _ => (shard.partitions.get(id)).map_or(0, |partition| shard.disks.of(partition.log())),
+    }
+}
+
+/// Runs `append` now, or once the directory has room and the appends before it have run. `room` is the journal space
 /// that it needs (the sum of the batches' `append_bytes`), and `append` returns the future that remains to be
 /// awaited. It also runs if the storage has failed, and then gets the error from the log.
 pub(crate) fn enter<T, F, Fut>(
     shard: &Rc<Shard>,
+    directory: usize,
     source: Source,
     room: u64,
     append: F,
@@ -83,18 +111,19 @@ where
     F: FnOnce(&Rc<Shard>) -> Fut + 'static,
     Fut: Future<Output = T> + 'static,
 {
-    if may_append_now(shard, source, room) {
+    if is_free(shard, directory, source, room) {
         return Box::pin(append(shard));
     }
-    let queued = QueuedAppend::new(shard, source);
+    let queued = QueuedAppend::new(shard, directory, source);
     let queued_at = clock::latest();
     let mut waiting = Box::pin(async move {
-        let order = &queued.0.append_order;
-        let turn = order.turn.acquire(1).await;
-        order.oldest_queued_at.set(Some(queued_at));
-        runtime::tasks::yield_now().await;
-        wait_for_directories(&queued.0, room).await;
-        let durable = append(&queued.0);
+        let turn = queued.queue().turn.acquire(1).await;
+        queued.queue().oldest_queued_at.set(Some(queued_at));
+        tasks::yield_now().await;
+        if let Some(store) = queued.shard.disks.all[directory].store() {
+            store.wait_until_due(store.ticket(room)).await;
+        }
+        let durable = append(&queued.shard);
         drop(turn);
         drop(queued);
         durable.await
@@ -104,75 +133,128 @@ where
         .as_mut()
         .poll(&mut Context::from_waker(Waker::noop()));
     assert!(first_poll.is_pending(), "it yields before it appends");
-    Box::pin(runtime::tasks::spawn_named(module_path!(), waiting))
+    Box::pin(tasks::spawn_named(module_path!(), waiting))
 }
 
-/// Returns when all log directories have room at the same time. Followers may fill one during the wait for another.
-async fn wait_for_directories(shard: &Shard, room: u64) {
-    let stores = shard.disks.stores();
-    let tickets: Vec<_> = stores.map(|store| (store, store.ticket(room))).collect();
-    let first_full = || (tickets.iter()).find(|(store, ticket)| !store.is_due(*ticket));
-    while let Some((store, ticket)) = first_full() {
-        store.wait_until_due(*ticket).await;
-    }
+/// Like [`enter`], for appends to several partitions: `append` runs once for each of their directories. `needs` returns
+/// the partition of one and its journal space.
+pub(crate) fn enter_each<A, R, Fut>(
+    shard: &Rc<Shard>,
+    source: Source,
+    mut appends: Vec<A>,
+    needs: impl Fn(&A) -> (PartitionId, u64),
+    append: impl FnOnce(&Rc<Shard>, Vec<A>) -> Fut + Clone + 'static,
+) -> Pin<Box<dyn Future<Output = Vec<R>>>>
+where
+    A: 'static,
+    R: 'static,
+    Fut: Future<Output = Vec<R>> + 'static,
+{
+    let directory_for = |one: &A| directory_of(shard, needs(one).0);
+    let directory = appends.first().map_or(0, directory_for);
+    let others = Vec::from_iter(appends.extract_if(.., |one| directory_for(one) != directory));
+    let room = appends.iter().map(|one| needs(one).1).sum();
+    let others =
+        (!others.is_empty()).then(|| enter_each(shard, source, others, needs, append.clone()));
+    let first = enter(shard, directory, source, room, |shard| {
+        append(shard, appends)
+    });
+    let Some(others) = others else {
+        return first;
+    };
+    Box::pin(async {
+        let (mut results, others) = future::zip(first, others).await;
+        results.extend(others);
+        results
+    })
 }
 
-/// Whether an append that needs this much `room` need not be queued.
+/// Whether an append that needs this much `room` need not be queued, whatever its directory.
 #[inline]
 pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
-    let is_first = shard.append_order.queued.borrow().is_empty();
-    (is_first
-        && shard
-            .disks
-            .stores()
-            .all(|store| store.is_due(store.ticket(room))))
-        || may_overtake(shard, source, room)
+    (0..shard.disks.all.len()).all(|directory| is_free(shard, directory, source, room))
+}
+
+#[inline]
+fn is_free(shard: &Shard, directory: usize, source: Source, room: u64) -> bool {
+    let queue = &shard.append_order.queues[directory];
+    let store = shard.disks.all[directory].store();
+    (queue.queued.borrow().is_empty() && store.is_none_or(|store| store.is_due(store.ticket(room))))
+        || store.is_some_and(|store| may_overtake(queue, store, source, room))
 }
 
 #[cold]
-fn may_overtake(shard: &Shard, source: Source, room: u64) -> bool {
-    let queued = shard.append_order.queued.borrow();
-    let oldest_queued_at = shard.append_order.oldest_queued_at.get();
-    let longest_wait = oldest_queued_at.map_or(Duration::ZERO, |queued_at| {
+fn may_overtake(queue: &Queue, store: &Store, source: Source, room: u64) -> bool {
+    let queued = queue.queued.borrow();
+    let longest_wait = (queue.oldest_queued_at.get()).map_or(Duration::ZERO, |queued_at| {
         clock::latest().saturating_sub(queued_at)
     });
     room <= SMALL_ROOM_MAX
         && source.may_overtake(|other| queued.contains_key(&other), longest_wait)
-        && shard
-            .disks
-            .stores()
-            .all(|store| store.is_due(store.overtaking_ticket(room)))
+        && store.is_due(store.overtaking_ticket(room))
 }
 
-/// Blocks all appends until the returned guard is dropped.
-pub(crate) async fn hold(shard: &Rc<Shard>) -> impl Sized + use<> {
-    let queued = QueuedAppend::new(shard, Source::Hold);
-    (shard.append_order.turn.acquire(1).await, queued)
+/// Waits for the earlier appends to a directory, and blocks the later ones until the returned guard is dropped.
+pub(crate) async fn hold(shard: &Rc<Shard>, directory: usize) -> impl Sized + use<> {
+    let queued = QueuedAppend::new(shard, directory, Source::Hold);
+    (queued.queue().turn.acquire(1).await, queued)
+}
+
+/// Runs the last step of a partition's move to another directory, during which its log rejects appends. Those that have
+/// been queued meanwhile run before any of the new directory.
+pub(crate) async fn hold_for_move<T>(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+    step: impl Future<Output = T>,
+) -> T {
+    let source = directory_of(shard, id);
+    let held = hold(shard, source).await;
+    let releasing = async move {
+        tasks::sleep(HOLD_MAX).await;
+        drop(held);
+        future::pending().await
+    };
+    shard.append_order.moving.set(Some((id, source)));
+    let result = future::or(step, releasing).await;
+    shard.append_order.moving.set(None);
+    let target = directory_of(shard, id);
+    if target != source {
+        drop(future::zip(hold(shard, target), hold(shard, source)).await);
+    }
+    result
 }
 
 /// Counts one queued append until it has run or its connection has closed.
-struct QueuedAppend(Rc<Shard>, Source);
+struct QueuedAppend {
+    shard: Rc<Shard>,
+    directory: usize,
+    source: Source,
+}
 
 impl QueuedAppend {
-    fn new(shard: &Rc<Shard>, source: Source) -> Self {
-        *shard
-            .append_order
-            .queued
-            .borrow_mut()
-            .entry(source)
-            .or_default() += 1;
-        Self(Rc::clone(shard), source)
+    fn new(shard: &Rc<Shard>, directory: usize, source: Source) -> Self {
+        let queue = &shard.append_order.queues[directory];
+        *queue.queued.borrow_mut().entry(source).or_default() += 1;
+        Self {
+            shard: Rc::clone(shard),
+            directory,
+            source,
+        }
+    }
+
+    fn queue(&self) -> &Queue {
+        &self.shard.append_order.queues[self.directory]
     }
 }
 
 impl Drop for QueuedAppend {
     fn drop(&mut self) {
-        let mut queued = self.0.append_order.queued.borrow_mut();
-        if let Some(count @ 2..) = queued.remove(&self.1) {
-            queued.insert(self.1, count - 1);
+        let mut queued = self.queue().queued.borrow_mut();
+        if let Some(count @ 2..) = queued.remove(&self.source) {
+            queued.insert(self.source, count - 1);
         }
         if queued.is_empty() {
-            self.0.append_order.oldest_queued_at.set(None);
+            self.queue().oldest_queued_at.set(None);
         }
     }
 }

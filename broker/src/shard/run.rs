@@ -45,7 +45,7 @@ use crate::maintenance::scrub;
 use crate::maintenance::scrubber::Scrubber;
 use crate::net::socket_memory;
 use crate::net::{close_log, listener, reload};
-use crate::replication::{isr_changes, lost_records};
+use crate::replication::{isr_changes, lost_records, sickness};
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{ACCEPTOR, Parts, Shard};
 use crate::tiering::rounds;
@@ -147,6 +147,14 @@ pub(crate) fn run(start: ShardStart) -> bool {
 fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let ring = Ring::new(&start.ring)?;
     let io = describe_io(&ring, &start.settings)?;
+    if let directories @ 2.. = start.settings.log_dirs.len() {
+        let limit = host::threads::limit();
+        ring.allow_threads(host::threads::for_ring(
+            directories,
+            start.settings.shards,
+            limit,
+        ));
+    }
     ring.hold(start.lock.as_fd())
         .context("cannot hold the data directory's lock")?;
     if let Some(thread) = start.sync_thread {
@@ -287,6 +295,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(isr_changes::run(Rc::clone(&shard))).detach();
+    runtime::tasks::spawn(sickness::run(Rc::clone(&shard))).detach();
     // A saturated shard must not be taken for a blocked one.
     runtime::tasks::spawn_finisher(report_progress(Rc::clone(&shard))).detach();
     if shard.index == ACCEPTOR && shard.settings.cluster.has_broker {

@@ -387,6 +387,7 @@ async fn produce(
             let partition = owner.partition(id).await?;
             append_order::enter(
                 &owner,
+                append_order::directory_of(&owner, id),
                 Source::Background,
                 append_bytes(batch.len() as u64),
                 move |_| {

@@ -3,10 +3,11 @@
 //! A request takes all parts that have arrived during the previous one. Its response waits for its slowest part, so three
 //! rules keep a partition that cannot commit from delaying the others:
 //!
-//! * The next request waits for the previous one for at most `OVERLAP_AFTER`. It then takes another connection.
-//! * The receiver responds to a batch within `BATCH_TIMEOUT`, with `REQUEST_TIMED_OUT` for what is not complete.
+//! * The next request waits for the previous one for `OVERLAP_AFTER`, and then takes another connection. That time doubles
+//!   with each request in flight, so few connections are open.
+//! * The receiver responds to a request within its `timeout_ms`, with `REQUEST_TIMED_OUT` for what is not complete.
 //!   Apache Kafka responds only after its own timeouts.
-//! * The sender then sends the parts for such a partition alone, until one of them succeeds.
+//! * The parts for such a partition then share requests only with each other, and get more time, until one succeeds.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,15 +15,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use async_channel::Sender;
+use foldhash::HashSet;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
-use crate::replication::peers::is_peer_client_id;
 use crate::shard::Shard;
 use crate::txn::batch_queue::{Queued, take_batch};
 
 const OVERLAP_AFTER: Duration = Duration::from_millis(50);
-const BATCH_TIMEOUT: Duration = Duration::from_secs(1);
+const BATCH_TIMEOUT_MS: i32 = 1_000;
+const SLOW_BATCH_TIMEOUT_MS: i32 = 10_000;
 
 /// What one transaction contributes to a request.
 pub(super) trait Part: Sized + 'static {
@@ -42,51 +45,85 @@ pub(super) trait Part: Sized + 'static {
     fn bytes(&self) -> usize;
 
     /// Sends one request, and returns the outcomes in the order of the parts.
-    async fn send(shard: &Shard, broker: i32, parts: &[Self]) -> Vec<Self::Outcome>;
+    async fn send(
+        shard: &Shard,
+        broker: i32,
+        parts: &[Self],
+        timeout_ms: i32,
+    ) -> Vec<Self::Outcome>;
 }
 
 type Waiter<P> = (P, Sender<<P as Part>::Outcome>);
 type Queue<P> = VecDeque<Queued<<P as Part>::Key, Waiter<P>>>;
-type Queues<P> = BTreeMap<(i32, <P as Part>::Group), Queue<P>>;
 
-/// The queues of one shard, by broker and group. Each exists for as long as a task sends its requests.
-pub(super) struct Batches<P: Part>(RefCell<Queues<P>>);
+/// The parts that share requests: their broker, their group, and whether they are for slow partitions.
+type Lane<P> = (i32, <P as Part>::Group, bool);
+
+/// The queues of one shard.
+pub(super) struct Batches<P: Part> {
+    /// Each exists for as long as a task sends its requests.
+    queues: RefCell<BTreeMap<Lane<P>, Queue<P>>>,
+    in_flight: RefCell<BTreeMap<Lane<P>, u32>>,
+    /// The partitions whose latest part has timed out.
+    slow: RefCell<HashSet<PartitionId>>,
+}
 
 impl<P: Part> Default for Batches<P> {
     fn default() -> Self {
-        Self(RefCell::default())
+        Self {
+            queues: RefCell::default(),
+            in_flight: RefCell::default(),
+            slow: RefCell::default(),
+        }
     }
 }
 
 impl<P: Part> Batches<P> {
     /// Removes the queue if it is empty.
-    fn next(&self, broker: i32, group: P::Group) -> Option<Vec<Waiter<P>>> {
-        let mut queues = self.0.borrow_mut();
-        let batch = take_batch(queues.get_mut(&(broker, group))?);
+    fn next(&self, lane: Lane<P>) -> Option<Vec<Waiter<P>>> {
+        let mut queues = self.queues.borrow_mut();
+        let batch = take_batch(queues.get_mut(&lane)?);
         if batch.is_empty() {
-            queues.remove(&(broker, group));
+            queues.remove(&lane);
             return None;
         }
         Some(batch)
+    }
+
+    pub(super) fn is_slow(&self, id: PartitionId) -> bool {
+        self.slow.borrow().contains(&id)
+    }
+
+    pub(super) fn note_outcome(&self, id: PartitionId, has_timed_out: bool) {
+        if has_timed_out {
+            self.slow.borrow_mut().insert(id);
+        } else {
+            self.slow.borrow_mut().remove(&id);
+        }
     }
 }
 
 /// Sends a part with the next request to the broker, and returns when that request has ended. Dropping the future does not
 /// withdraw the part.
-pub(super) async fn send_together<P: Part>(shard: &Rc<Shard>, broker: i32, part: P) -> P::Outcome {
+pub(super) async fn send<P: Part>(
+    shard: &Rc<Shard>,
+    broker: i32,
+    part: P,
+    is_slow: bool,
+) -> P::Outcome {
     let (sender, outcome) = async_channel::bounded(1);
-    let group = part.group();
+    let lane = (broker, part.group(), is_slow);
     let queued = Queued {
         key: part.key(),
         bytes: part.bytes(),
         part: (part, sender),
     };
     let start_sending = || {
-        tasks::spawn(send_queued::<P>(Rc::clone(shard), broker, group)).detach();
+        tasks::spawn(send_queued::<P>(Rc::clone(shard), lane)).detach();
         Queue::<P>::new()
     };
-    (P::batches(shard).0.borrow_mut())
-        .entry((broker, group))
+    (P::batches(shard).queues.borrow_mut())
+        .entry(lane)
         .or_insert_with(start_sending)
         .push_back(queued);
     match outcome.recv().await {
@@ -96,31 +133,39 @@ pub(super) async fn send_together<P: Part>(shard: &Rc<Shard>, broker: i32, part:
     }
 }
 
-/// Sends a part in a request of its own.
-pub(super) async fn send_alone<P: Part>(shard: &Shard, broker: i32, part: P) -> P::Outcome {
-    P::send(shard, broker, &[part]).await.swap_remove(0)
-}
-
-async fn send_queued<P: Part>(shard: Rc<Shard>, broker: i32, group: P::Group) {
-    while let Some(batch) = P::batches(&shard).next(broker, group) {
-        let mut request = tasks::spawn(send_batch::<P>(Rc::clone(&shard), broker, batch));
-        if let Err(Elapsed) = tasks::timeout(OVERLAP_AFTER, &mut request).await {
+async fn send_queued<P: Part>(shard: Rc<Shard>, lane: Lane<P>) {
+    let batches = P::batches(&shard);
+    while let Some(batch) = batches.next(lane) {
+        let others = batches.in_flight.borrow().get(&lane).copied().unwrap_or(0);
+        batches.in_flight.borrow_mut().insert(lane, others + 1);
+        let mut request = tasks::spawn(send_batch::<P>(Rc::clone(&shard), lane, batch));
+        let wait_max = OVERLAP_AFTER * 2_u32.saturating_pow(others);
+        if let Err(Elapsed) = tasks::timeout(wait_max, &mut request).await {
             request.detach();
         }
     }
 }
 
-async fn send_batch<P: Part>(shard: Rc<Shard>, broker: i32, batch: Vec<Waiter<P>>) {
+async fn send_batch<P: Part>(shard: Rc<Shard>, lane: Lane<P>, batch: Vec<Waiter<P>>) {
     let (parts, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-    let outcomes = P::send(&shard, broker, &parts).await;
+    let (broker, _, is_slow) = lane;
+    let timeout_ms = if is_slow {
+        SLOW_BATCH_TIMEOUT_MS
+    } else {
+        BATCH_TIMEOUT_MS
+    };
+    let outcomes = P::send(&shard, broker, &parts, timeout_ms).await;
+    (P::batches(&shard).in_flight.borrow_mut())
+        .entry(lane)
+        .and_modify(|count| *count -= 1);
     assert_eq!(outcomes.len(), parts.len(), "every part has an outcome");
     for (sender, outcome) in senders.into_iter().zip(outcomes) {
         drop(sender.try_send(outcome)); // the caller may have been cancelled
     }
 }
 
-/// The time by which a request that has just arrived gets its response, if it is a batch. Apache Kafka's batches have no
-/// deadline, because it would retry their parts together.
-pub(crate) fn deadline_of(client_id: &str, has_several_parts: bool) -> Option<Duration> {
-    (has_several_parts && is_peer_client_id(client_id)).then(|| clock::monotonic() + BATCH_TIMEOUT)
+/// The time by which a request that has just arrived gets its response. Those of Apache Kafka have no `timeout_ms`.
+pub(crate) fn deadline_of(timeout_ms: i32) -> Option<Duration> {
+    let timeout = Duration::from_millis(timeout_ms.try_into().ok()?);
+    (!timeout.is_zero()).then(|| clock::monotonic() + timeout)
 }

@@ -158,12 +158,17 @@ async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> 
 }
 
 async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
-    let is_failing = |id: &PartitionId| shard.stalls.is_failing(StallKind::Marker, *id);
-    if remote.ids.iter().any(is_failing) {
-        batches::send_alone(&shard, leader, remote).await
-    } else {
-        batches::send_together(&shard, leader, remote).await
+    let batches = RemoteMarker::batches(&shard);
+    let is_slow = remote.ids.iter().any(|id| batches.is_slow(*id));
+    let results = batches::send(&shard, leader, remote, is_slow).await;
+    for (id, result) in &results {
+        let has_timed_out = matches!(
+            result,
+            Err(MarkerError::Rejected(ErrorCode::RequestTimedOut))
+        );
+        batches.note_outcome(*id, has_timed_out);
     }
+    results
 }
 
 impl Part for RemoteMarker {
@@ -187,9 +192,12 @@ impl Part for RemoteMarker {
         self.ids.len() * ENCODED_BYTES_MAX
     }
 
-    async fn send(shard: &Shard, leader: i32, parts: &[Self]) -> Vec<Results> {
+    async fn send(shard: &Shard, leader: i32, parts: &[Self], timeout_ms: i32) -> Vec<Results> {
         let image = shard.image();
-        let mut request = WriteTxnMarkersRequest::default();
+        let mut request = WriteTxnMarkersRequest {
+            timeout_ms,
+            ..Default::default()
+        };
         let mut all_ids = Vec::new();
         for Self { marker, ids, .. } in parts {
             let markers = ids.iter().filter_map(|id| encode(&image, *id, marker));

@@ -25,6 +25,8 @@ const MARKER_BYTES: u64 = 128;
 
 /// The replication timeout, after which the coordinator retries the marker.
 const REPLICATION_TIME: Duration = Duration::from_secs(10);
+/// An owner that has not responded this long after the deadline is blocked, or its disk is.
+const OWNER_TIME: Duration = Duration::from_millis(250);
 
 /// The number of markers that are appended without yielding.
 const APPENDED_AT_ONCE: usize = 256;
@@ -34,7 +36,7 @@ type IndexedMarker = (usize, PartitionId, Marker);
 
 /// Appends every marker. Returns the results in the same order once all are durable.
 ///
-/// At the `deadline` all of them fail with `REQUEST_TIMED_OUT`. None is appended afterwards, because it could then follow
+/// At the `deadline` the others fail with `REQUEST_TIMED_OUT`. None is appended afterwards, because it could then follow
 /// its own retry, and end the producer's next transaction.
 pub(crate) async fn write(
     shard: &Rc<Shard>,
@@ -46,7 +48,7 @@ pub(crate) async fn write(
     let Some(deadline) = deadline else {
         return written.await;
     };
-    let written = tasks::until(deadline, written).await;
+    let written = tasks::until(deadline + OWNER_TIME, written).await;
     written.unwrap_or_else(|_| vec![Err(ErrorCode::RequestTimedOut); count])
 }
 
@@ -99,29 +101,42 @@ fn append(
     markers: Vec<(usize, Rc<Partition>, Marker)>,
     deadline: Option<Duration>,
 ) -> impl Future<Output = Vec<(usize, Result<(), ErrorCode>)>> + use<> {
-    let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
-    append_order::enter(shard, Source::Markers, room, move |shard| {
-        let now_ms = clock::now_ms();
-        let is_late = deadline.is_some_and(|deadline| clock::monotonic() >= deadline);
-        let mut pending = PendingAppends::new(Until::Committed(REPLICATION_TIME));
-        pending.reserve(markers.len());
-        let mut results = Vec::with_capacity(markers.len());
-        for (index, partition, marker) in markers {
-            let appended = if is_late {
-                Err(ErrorCode::RequestTimedOut)
-            } else if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
-                coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
-            } else {
-                partition.append_marker(&marker, now_ms)
-            };
-            let result = appended.map(|appended| pending.add(results.len(), partition, &appended));
-            results.push((index, result));
-        }
-        async move {
-            pending
-                .wait_for_all(|at, error| results[at].1 = Err(error))
-                .await;
-            results
-        }
-    })
+    let needs = |(_, partition, _): &(usize, Rc<Partition>, Marker)| {
+        (
+            partition.log().id().partition_id(),
+            append_bytes(MARKER_BYTES),
+        )
+    };
+    append_order::enter_each(
+        shard,
+        Source::Markers,
+        markers,
+        needs,
+        move |shard, markers| {
+            let now_ms = clock::now_ms();
+            let left =
+                deadline.map_or(REPLICATION_TIME, |at| at.saturating_sub(clock::monotonic()));
+            let mut pending = PendingAppends::new(Until::Committed(left));
+            pending.reserve(markers.len());
+            let mut results = Vec::with_capacity(markers.len());
+            for (index, partition, marker) in markers {
+                let appended = if left.is_zero() {
+                    Err(ErrorCode::RequestTimedOut)
+                } else if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
+                    coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
+                } else {
+                    partition.append_marker(&marker, now_ms)
+                };
+                let result =
+                    appended.map(|appended| pending.add(results.len(), partition, &appended));
+                results.push((index, result));
+            }
+            async move {
+                pending
+                    .wait_for_all(|at, error| results[at].1 = Err(error))
+                    .await;
+                results
+            }
+        },
+    )
 }

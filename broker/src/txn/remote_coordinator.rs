@@ -1,7 +1,6 @@
 //! Adds partitions to a transaction, or verifies them, at a coordinator on another broker. Shell.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Once;
 
@@ -14,6 +13,7 @@ use protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::coordinator_runtime::key;
 use crate::replication::peers;
@@ -29,19 +29,11 @@ static SKIPPED_VERIFICATION: Once = Once::new();
 /// The partitions that are not in the transaction.
 type Missing = Result<Topics, ErrorCode>;
 
-/// What a shard keeps for the coordinators on other brokers.
-#[derive(Default)]
-pub(super) struct RemoteCoordinators {
-    batches: Batches<AddPartitionsToTxnTransaction>,
-    /// The partitions of the transaction state topic whose latest request has timed out.
-    slow_partitions: RefCell<BTreeSet<i32>>,
-}
-
 #[derive(Clone, Copy)]
 pub(crate) struct RemoteCoordinator {
     broker: i32,
     /// Its partition of the transaction state topic.
-    partition: i32,
+    partition: PartitionId,
 }
 
 /// Returns the remote coordinator of a transactional id, or `None` if it is this broker or there is
@@ -52,6 +44,7 @@ pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<Re
     let partition = key::partition_of(transactional_id, topic.partition_count())?;
     let broker = topic.partition(partition)?.leader;
     let is_remote = broker >= 0 && broker != shard.settings.node_id;
+    let partition = PartitionId::new(topic.id, partition);
     is_remote.then_some(RemoteCoordinator { broker, partition })
 }
 
@@ -74,21 +67,15 @@ pub(crate) async fn add_or_verify(
         });
         return Ok(Topics::new());
     }
-    let slow_partitions = &shard.transactions.remote_coordinators.slow_partitions;
-    if !slow_partitions.borrow().contains(&partition) {
-        let missing = batches::send_together(shard, broker, encode(request)).await;
-        if has_timed_out(&missing) {
-            slow_partitions.borrow_mut().insert(partition);
-        }
-        // The deadline of a batch is shorter than the time that a producer expects its request to get.
-        if missing != Err(ErrorCode::RequestTimedOut) {
-            return missing;
-        }
+    let batches = &shard.transactions.remote_coordinators;
+    let is_slow = batches.is_slow(partition);
+    let mut missing = batches::send(shard, broker, encode(request), is_slow).await;
+    // The deadline of a batch is shorter than the time that a producer expects its request to get.
+    if !is_slow && missing == Err(ErrorCode::RequestTimedOut) {
+        batches.note_outcome(partition, true);
+        missing = batches::send(shard, broker, encode(request), true).await;
     }
-    let missing = batches::send_alone(shard, broker, encode(request)).await;
-    if !has_timed_out(&missing) {
-        slow_partitions.borrow_mut().remove(&partition);
-    }
+    batches.note_outcome(partition, has_timed_out(&missing));
     missing
 }
 
@@ -122,7 +109,7 @@ impl Part for AddPartitionsToTxnTransaction {
     type Outcome = Missing;
 
     fn batches(shard: &Shard) -> &Batches<Self> {
-        &shard.transactions.remote_coordinators.batches
+        &shard.transactions.remote_coordinators
     }
 
     fn group(&self) {}
@@ -139,9 +126,10 @@ impl Part for AddPartitionsToTxnTransaction {
         ENTRY_BYTES_MAX + self.transactional_id.len() + of_topics
     }
 
-    async fn send(shard: &Shard, broker: i32, parts: &[Self]) -> Vec<Missing> {
+    async fn send(shard: &Shard, broker: i32, parts: &[Self], timeout_ms: i32) -> Vec<Missing> {
         let request = AddPartitionsToTxnRequest {
             transactions: parts.to_vec(),
+            timeout_ms,
             ..Default::default()
         };
         match Box::pin(peers::send(shard, broker, &request)).await {

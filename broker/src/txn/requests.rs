@@ -11,6 +11,7 @@ use coordinator::txn::partitions::{Added, PartitionsRequest};
 use coordinator::txn::transaction::{ProducerIdentity, Topics};
 use coordinator::txn::transactions::{Effect, Transactions};
 use protocol::error_code::ErrorCode;
+use protocol::messages::AddPartitionsToTxnTransaction;
 use runtime::clock;
 use runtime::tasks::Elapsed;
 
@@ -22,7 +23,6 @@ use crate::txn::completions::Completions;
 use crate::txn::marker_requests::RemoteMarker;
 use crate::txn::pending_markers::{self, PendingMarkers};
 use crate::txn::producer_ids::{self, ProducerIds};
-use crate::txn::remote_coordinator::RemoteCoordinators;
 
 /// The transaction state of one shard.
 #[derive(Default)]
@@ -32,7 +32,7 @@ pub(crate) struct TransactionCoordination {
     pub(crate) pending_markers: PendingMarkers,
     pub(crate) producer_ids: ProducerIds,
     pub(super) remote_markers: Batches<RemoteMarker>,
-    pub(super) remote_coordinators: RemoteCoordinators,
+    pub(super) remote_coordinators: Batches<AddPartitionsToTxnTransaction>,
 }
 
 impl Coordinated for Transactions {

@@ -5,64 +5,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwap;
 use host::liveness::Liveness;
-use runtime::timeline::nanos;
 
-use super::delays::Writes;
+use super::Findings;
 
 const FOLLOWER_SLOTS: usize = 251;
-
-/// Why the replicas of a broker delay their partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
-    SlowDisk,
-    Pauses,
-    Unreachable,
-}
-
-impl Cause {
-    pub(crate) const ALL: [Self; 3] = [Self::SlowDisk, Self::Pauses, Self::Unreachable];
-
-    /// The value of the metrics' label.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::SlowDisk => "slow_disk",
-            Self::Pauses => "pauses",
-            Self::Unreachable => "unreachable",
-        }
-    }
-
-    pub(crate) fn description(self) -> &'static str {
-        match self {
-            Self::SlowDisk => "writes to its log directory are slow or hang. Check the disk",
-            Self::Pauses => {
-                "its process keeps pausing. Check its host, its CPU quota and its memory"
-            }
-            Self::Unreachable => {
-                "its followers cannot reach it. Check the firewall and its inter-broker listener"
-            }
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Symptom {
-    pub(crate) cause: Cause,
-    /// By how much it delays a write.
-    pub(crate) delay: Duration,
-}
-
-/// What the watchdog has found about one log directory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Findings {
-    /// Its replicas are slow now. Those of other brokers may be as slow.
-    pub(crate) symptom: Option<Symptom>,
-    /// A replica has had a symptom while its peers were well, and the quiet period has not ended.
-    pub(crate) sickness: Option<Cause>,
-    /// The recent delay of writes, also if it is too short for a symptom.
-    pub(crate) delay: Duration,
-}
 
 #[derive(Debug)]
 pub(crate) struct BrokerCondition {
@@ -141,67 +89,19 @@ impl ShardCondition {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct DirectoryCondition {
-    commits: AtomicU64,
-    commit_nanos: AtomicU64,
-    oldest_commit_nanos: AtomicU64,
-    written_bytes: AtomicU64,
-    catch_up_bytes: AtomicU64,
-    /// A sickness that a shard has confirmed, until the findings show it.
-    confirmed: ArcSwapOption<Cause>,
-    findings: ArcSwap<Findings>,
-}
+pub(crate) struct DirectoryCondition(ArcSwap<Findings>);
 
 impl DirectoryCondition {
-    /// Adds the writes of one shard since its last report.
-    pub(crate) fn report_writes(&self, writes: Writes) {
-        self.commits.fetch_add(writes.commits, Relaxed);
-        self.commit_nanos
-            .fetch_add(nanos(writes.commit_time), Relaxed);
-        self.oldest_commit_nanos
-            .fetch_max(nanos(writes.oldest_commit), Relaxed);
-        self.written_bytes.fetch_add(writes.bytes, Relaxed);
-        self.catch_up_bytes
-            .fetch_add(writes.catch_up_bytes, Relaxed);
+    pub(crate) fn findings(&self) -> Arc<Findings> {
+        self.0.load_full()
     }
 
-    pub(super) fn take_writes(&self) -> Writes {
-        Writes {
-            commits: self.commits.swap(0, Relaxed),
-            commit_time: Duration::from_nanos(self.commit_nanos.swap(0, Relaxed)),
-            oldest_commit: Duration::from_nanos(self.oldest_commit_nanos.swap(0, Relaxed)),
-            bytes: self.written_bytes.swap(0, Relaxed),
-            catch_up_bytes: self.catch_up_bytes.swap(0, Relaxed),
-        }
-    }
-
-    /// Records that a replica has a symptom while its peers are well. That begins or extends the quiet period.
-    pub(crate) fn confirm(&self, cause: Cause) {
-        if self.confirmed() != Some(cause) {
-            self.confirmed.store(Some(Arc::new(cause)));
-        }
-    }
-
-    pub(super) fn confirmed(&self) -> Option<Cause> {
-        self.confirmed.load().as_deref().copied()
-    }
-
-    /// The cause for which a quiet period lasts, or begins with the watchdog's next check.
-    pub(crate) fn sickness(&self) -> Option<Cause> {
-        self.confirmed().or_else(|| self.findings().sickness)
-    }
-
-    pub(crate) fn findings(&self) -> Findings {
-        **self.findings.load()
-    }
-
-    /// The confirmation is cleared last, so that [`Self::sickness`] has no gap.
-    pub(super) fn publish(&self, findings: Findings, has_confirmation: bool) {
-        if self.findings() != findings {
-            self.findings.store(Arc::new(findings));
-        }
-        if has_confirmation {
-            self.confirmed.store(None);
-        }
+    /// `change` runs again if another thread has been faster.
+    pub(crate) fn update(&self, change: impl Fn(&mut Findings)) {
+        self.0.rcu(|before| {
+            let mut findings = **before;
+            change(&mut findings);
+            findings
+        });
     }
 }

@@ -7,16 +7,17 @@
 //! |---|---|
 //! | a shard or the local controller is blocked (`progress`) | the heartbeats ask for the broker to be fenced |
 //! | the broker is fenced, and its metadata does not show that (`peers`) | it closes and refuses client connections (`thread`) |
-//! | a log directory is slow, or the node keeps pausing (`delays`) | `disks::healing` puts its replicas on standby until their `quiet_period` ends |
+//! | the process pauses, or a log directory is slow (`findings`) | its `quiet_period` goes on; `replication::sickness` decides when one begins |
 //! | other brokers still cannot reach a leader that has handed over (`reachability`) | its quiet period goes on |
 
 mod condition;
-mod delays;
+mod findings;
 pub(crate) mod peers;
 mod progress;
 mod quiet_period;
 pub(crate) mod reachability;
 pub(crate) mod thread;
+mod waits;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,13 +27,14 @@ use host::liveness::BlockedThreads;
 use host::log_dir::LogDirs;
 use quorum::ControlHandle;
 
-pub(crate) use self::condition::{BrokerCondition, Cause, DirectoryCondition, Symptom};
-pub(crate) use self::delays::Writes;
-use self::delays::{CommitDelays, Pauses};
+pub(crate) use self::condition::{BrokerCondition, DirectoryCondition};
+pub(crate) use self::findings::{Cause, Findings};
 use self::progress::Progress;
-use self::quiet_period::QuietPeriod;
+pub(crate) use self::quiet_period::{QuietPeriod, RELAPSE_WITHIN};
+pub(crate) use self::waits::{WAIT_MIN, Waits};
 
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// A pause of 300 ms always makes a sleep of this length too long by [`WAIT_MIN`].
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The shards report this often.
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Longer than a slow disk takes to go on standby, which affects only the replicas on that disk.
@@ -51,10 +53,9 @@ pub(crate) struct Watchdog {
     controller: Option<ControlHandle>,
     shard_progress: Vec<Progress>,
     controller_progress: Progress,
-    directories: Vec<(CommitDelays, QuietPeriod)>,
-    pauses: Pauses,
+    /// Of each log directory, as it was logged.
+    sickness: Vec<Option<Cause>>,
     last_check: Duration,
-    last_sample: Duration,
     /// For how long the broker has been fenced without all of its shards knowing.
     unaware_for: Duration,
     /// The local controller does not resign again before this time.
@@ -70,18 +71,12 @@ impl Watchdog {
         controller: Option<ControlHandle>,
         now: Duration,
     ) -> Self {
-        let directory = |_| {
-            let quiet_period = QuietPeriod::new(settings.replication.lag_max);
-            (CommitDelays::default(), quiet_period)
-        };
         Self {
             node_id: settings.node_id,
             shard_progress: vec![Progress::default(); condition.shards.len()],
             controller_progress: Progress::default(),
-            directories: dirs.iter().map(directory).collect(),
-            pauses: Pauses::default(),
+            sickness: vec![None; dirs.len()],
             last_check: now,
-            last_sample: now,
             unaware_for: Duration::ZERO,
             next_resignation: Duration::ZERO,
             condition,
@@ -93,16 +88,11 @@ impl Watchdog {
     /// Call this after each sleep of [`CHECK_INTERVAL`].
     pub(crate) fn check(&mut self, now: Duration) {
         let expected = std::mem::replace(&mut self.last_check, now) + CHECK_INTERVAL;
-        self.pauses.record(now.saturating_sub(expected), now);
         self.check_threads();
         self.check_replacement();
         self.check_quorum_leadership(now);
-        let is_sample_due = now >= self.last_sample + REPORT_INTERVAL;
-        if is_sample_due {
-            self.last_sample = now;
-        }
-        for index in 0..self.directories.len() {
-            self.check_directory(index, is_sample_due, now);
+        for index in 0..self.dirs.len() {
+            self.check_directory(index, now.saturating_sub(expected), now);
         }
     }
 
@@ -180,49 +170,27 @@ impl Watchdog {
         }
     }
 
-    fn check_directory(&mut self, index: usize, is_sample_due: bool, now: Duration) {
-        let (commits, quiet_period) = &mut self.directories[index];
+    fn check_directory(&mut self, index: usize, late_by: Duration, now: Duration) {
         let shared = &self.condition.directories[index];
-        if is_sample_due {
-            commits.record(shared.take_writes().delay(), now);
+        if late_by >= WAIT_MIN {
+            shared.update(|findings| findings.pauses.record(late_by, now));
         }
-        let slow_disk = commits.symptom(now).map(|delay| Symptom {
-            cause: Cause::SlowDisk,
-            delay,
-        });
-        let pauses = self.pauses.symptom(now).map(|delay| Symptom {
-            cause: Cause::Pauses,
-            delay,
-        });
-        // A pause also delays the commits that are in flight.
-        let symptom = pauses.or(slow_disk);
-        let before = shared.findings();
-        let confirmed = shared.confirmed();
-        if confirmed.is_some() {
-            quiet_period.begin_or_extend(now);
-        } else if symptom.is_some() {
-            quiet_period.extend(now);
+        if shared.findings().symptom(now).is_some() {
+            shared.update(|findings| findings.quiet_period.extend(now));
         }
-        let sickness = confirmed.or(before.sickness);
-        let sickness = sickness.filter(|_| quiet_period.lasts(now));
-        let directory = self.dirs[index].path.display();
-        match (before.sickness, sickness) {
-            (None, Some(cause)) => tracing::warn!(
+        let (findings, directory) = (shared.findings(), self.dirs[index].path.display());
+        let sickness = findings.sickness(now);
+        match sickness {
+            _ if std::mem::replace(&mut self.sickness[index], sickness) == sickness => {}
+            Some(cause) => tracing::warn!(
                 %directory,
-                quiet_period_seconds = quiet_period.length().as_secs(),
+                quiet_period_seconds = findings.quiet_period.length().as_secs(),
                 "this broker is sick while its peers are well: {}",
                 cause.description()
             ),
-            (Some(_), None) => {
-                tracing::info!(%directory, "quiet period has ended, so this broker counts as well again")
+            None => {
+                tracing::info!(%directory, "quiet period has ended, so this broker counts as well again");
             }
-            (None, None) | (Some(_), Some(_)) => {}
         }
-        let findings = condition::Findings {
-            symptom,
-            sickness,
-            delay: commits.delay(now).max(self.pauses.delay()),
-        };
-        shared.publish(findings, confirmed.is_some());
     }
 }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::messages::OffsetForLeaderEpochRequest;
-use runtime::tasks;
+use runtime::{clock, tasks};
 
 use super::peers::in_turn;
 use super::{Cause, DirectoryCondition};
@@ -40,8 +40,9 @@ impl ListenerState {
 
 /// Runs on one shard until it stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
-    let was_unreachable =
-        |directory: &&DirectoryCondition| directory.sickness() == Some(Cause::Unreachable);
+    let was_unreachable = |directory: &&DirectoryCondition| {
+        directory.findings().sickness(clock::latest()) == Some(Cause::Unreachable)
+    };
     let affected = || shard.condition.directories.iter().filter(was_unreachable);
     // It is asked until it can connect, so that the other peers cannot end the quiet period.
     let mut failing_peer = None;
@@ -56,7 +57,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         let others = in_turn(active_peers(&shard), round);
         for peer in failing_peer.take().into_iter().chain(others) {
             if is_unreachable_for(&shard, peer).await {
-                affected().for_each(|directory| directory.confirm(Cause::Unreachable));
+                let now = clock::monotonic();
+                affected().for_each(|shared| shared.update(|it| it.quiet_period.extend(now)));
                 failing_peer = Some(peer);
                 break;
             }

@@ -466,6 +466,7 @@ fn transactions() -> Vec<Sample> {
         }),
         sample(&m::WriteTxnMarkersRequest {
             markers: vec![marker],
+            ..Default::default()
         }),
         sample(&m::TxnOffsetCommitRequest {
             transactional_id: "transaction".to_owned(),

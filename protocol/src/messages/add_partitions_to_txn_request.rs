@@ -10,6 +10,7 @@ pub struct AddPartitionsToTxnRequest {
     pub v3_and_below_producer_id: i64,
     pub v3_and_below_producer_epoch: i16,
     pub v3_and_below_topics: Vec<AddPartitionsToTxnTopic>,
+    pub timeout_ms: i32,
 }
 
 impl Message for AddPartitionsToTxnRequest {
@@ -35,7 +36,13 @@ impl Message for AddPartitionsToTxnRequest {
             })?;
         }
         if flexible {
-            reader.skip_tagged_fields()?;
+            reader.tagged_fields(|reader, tag| {
+                match tag {
+                    10000 if version >= 4 => message.timeout_ms = reader.i32()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(message)
     }
@@ -57,7 +64,11 @@ impl Message for AddPartitionsToTxnRequest {
             });
         }
         if flexible {
-            writer.empty_tagged_fields();
+            let mut tags = writer.tagged_fields();
+            if version >= 4 && self.timeout_ms != 0 {
+                tags.field(10000, |writer| writer.i32(self.timeout_ms));
+            }
+            tags.finish();
         }
     }
 }

@@ -417,7 +417,7 @@ pub use self::offset_fetch_response::{
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 pub use self::offset_for_leader_epoch_request::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic, Push,
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic, Push, Report,
 };
 pub use self::offset_for_leader_epoch_response::{
     OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult, PushResult,

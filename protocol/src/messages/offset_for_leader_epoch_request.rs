@@ -12,6 +12,7 @@ pub struct OffsetForLeaderEpochRequest {
     pub topics: Vec<OffsetForLeaderTopic>,
     pub tests_listener: bool,
     pub push: Push,
+    pub report: Report,
 }
 
 impl Default for OffsetForLeaderEpochRequest {
@@ -21,6 +22,7 @@ impl Default for OffsetForLeaderEpochRequest {
             topics: Vec::new(),
             tests_listener: false,
             push: Push::default(),
+            report: Report::default(),
         }
     }
 }
@@ -45,6 +47,7 @@ impl Message for OffsetForLeaderEpochRequest {
                 match tag {
                     10000 => message.tests_listener = reader.bool()?,
                     10001 => message.push = Push::decode(reader, version)?,
+                    10002 => message.report = Report::decode(reader, version)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -69,6 +72,9 @@ impl Message for OffsetForLeaderEpochRequest {
             }
             if self.push != Push::default() {
                 tags.field(10001, |writer| self.push.encode(writer, version));
+            }
+            if self.report != Report::default() {
+                tags.field(10002, |writer| self.report.encode(writer, version));
             }
             tags.finish();
         }
@@ -199,6 +205,31 @@ impl Push {
         writer.i32(self.diverging_epoch);
         writer.i64(self.diverging_offset);
         writer.compact_bytes(&self.records);
+        writer.empty_tagged_fields();
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Report {
+    pub directory: Uuid,
+    pub verdict: i8,
+    pub wait_ms: i32,
+}
+
+impl Report {
+    fn decode(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.directory = reader.uuid()?;
+        message.verdict = reader.i8()?;
+        message.wait_ms = reader.i32()?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, _version: i16) {
+        writer.uuid(self.directory);
+        writer.i8(self.verdict);
+        writer.i32(self.wait_ms);
         writer.empty_tagged_fields();
     }
 }

@@ -7,9 +7,9 @@ use crate::codec::{DecodeError, Message, Reader, Writer};
 pub struct OffsetForLeaderEpochResponse {
     pub throttle_time_ms: i32,
     pub topics: Vec<OffsetForLeaderTopicResult>,
-    pub write_delay_ms: i32,
     pub listener_state: i8,
     pub push_result: PushResult,
+    pub is_strained: bool,
 }
 
 impl Message for OffsetForLeaderEpochResponse {
@@ -28,9 +28,9 @@ impl Message for OffsetForLeaderEpochResponse {
         if flexible {
             reader.tagged_fields(|reader, tag| {
                 match tag {
-                    10000 => message.write_delay_ms = reader.i32()?,
                     10001 => message.listener_state = reader.i8()?,
                     10002 => message.push_result = PushResult::decode(reader, version)?,
+                    10003 => message.is_strained = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -48,14 +48,14 @@ impl Message for OffsetForLeaderEpochResponse {
         });
         if flexible {
             let mut tags = writer.tagged_fields();
-            if self.write_delay_ms != 0 {
-                tags.field(10000, |writer| writer.i32(self.write_delay_ms));
-            }
             if self.listener_state != 0 {
                 tags.field(10001, |writer| writer.i8(self.listener_state));
             }
             if self.push_result != PushResult::default() {
                 tags.field(10002, |writer| self.push_result.encode(writer, version));
+            }
+            if self.is_strained {
+                tags.field(10003, |writer| writer.bool(self.is_strained));
             }
             tags.finish();
         }

@@ -6,6 +6,7 @@ use crate::codec::{DecodeError, Message, Reader, Request, Writer};
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct WriteTxnMarkersRequest {
     pub markers: Vec<WritableTxnMarker>,
+    pub timeout_ms: i32,
 }
 
 impl Message for WriteTxnMarkersRequest {
@@ -19,7 +20,13 @@ impl Message for WriteTxnMarkersRequest {
         message.markers = reader.array(true, 17, |reader| {
             WritableTxnMarker::decode(reader, version)
         })?;
-        reader.skip_tagged_fields()?;
+        reader.tagged_fields(|reader, tag| {
+            match tag {
+                10000 => message.timeout_ms = reader.i32()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
         Ok(message)
     }
 
@@ -28,7 +35,11 @@ impl Message for WriteTxnMarkersRequest {
         writer.array(true, &self.markers, |writer, value| {
             value.encode(writer, version)
         });
-        writer.empty_tagged_fields();
+        let mut tags = writer.tagged_fields();
+        if self.timeout_ms != 0 {
+            tags.field(10000, |writer| writer.i32(self.timeout_ms));
+        }
+        tags.finish();
     }
 }
 

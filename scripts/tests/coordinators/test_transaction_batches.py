@@ -5,6 +5,7 @@ import socket
 import socketserver
 import threading
 import time
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +14,7 @@ from harness.admin import call_until_accepted
 from harness.connection import HOST
 from harness.partition_state import leader_id
 from harness.topologies import KEEP_IN_ISR, start_brokers
+from harness.waiting import assert_holds
 
 TRANSACTIONS = 40
 # The timeout of a request to another broker.
@@ -114,6 +116,20 @@ def test_markers_complete_beside_one_that_cannot_commit(cluster):
         wait_for_commits(coordinator, healthy)
         assert states(coordinator, stuck) == {"PrepareCommit"}
     wait_for_commits(coordinator, stuck)
+
+
+@pytest.mark.long
+def test_the_markers_that_wait_for_one_broker_share_a_few_connections(cluster):
+    coordinator, follower, leader, hanging = start(cluster, 4, [[1, 2]])
+    cluster.admin.create_topic("stuck", assignment=[[3, 4]])
+    stuck = begin(coordinator, "stuck", 5 * TRANSACTIONS)
+    with hanging.paused():
+        commit_at_once(coordinator, follower, stuck)
+        descriptors = Path(f"/proc/{leader.pid}/fd")
+        most = len(list(descriptors.iterdir())) + TRANSACTIONS
+        assert_holds(lambda: len(list(descriptors.iterdir())) < most, "the leader has few connections", 4)
+    wait_for_commits(coordinator, stuck)
+    assert requests(leader, "WriteTxnMarkers") < TRANSACTIONS
 
 
 @pytest.mark.long

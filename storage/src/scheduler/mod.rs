@@ -209,6 +209,11 @@ impl DiskScheduler {
         self.idle_latency() >= overlap::LATENCY_MIN
     }
 
+    /// The bytes in flight that keep the disk busy, if a commit takes very long even while it is idle.
+    pub fn bytes_for_high_latency(&self) -> Option<u64> {
+        (self.idle_latency() > queue_limit::VERY_SLOW).then(|| self.in_flight.limit())
+    }
+
     fn idle_latency(&self) -> Duration {
         Duration::from_nanos(self.found.idle_latency_nanos.load(Relaxed))
     }

@@ -23,6 +23,10 @@ const RISE_IN_SILENCE: f64 = 0.75;
 const SILENT_INTERVALS_MAX: u8 = 64;
 /// The idle disk's latency rises by this factor in an interval, so a single slow commit does not count.
 const LATENCY_GROWTH: f64 = 1.02;
+/// Commits that keep taking this long are too rare for such small steps, and overlapping does not explain them.
+pub(super) const VERY_SLOW: Duration = Duration::from_millis(100);
+/// Each of them lowers the limit, or else raises the idle disk's latency, by this factor.
+const VERY_SLOW_STEP: f64 = 4.0;
 
 /// What all shards have seen in one interval.
 #[derive(Debug, Clone, Copy, Default)]
@@ -44,6 +48,8 @@ pub(super) struct QueueLimit {
     is_at_minimum: bool,
     pub(super) idle_latency: Option<Duration>,
     silent_intervals: u8,
+    /// Of the last interval that had one.
+    fastest_commit: Duration,
 }
 
 impl Default for QueueLimit {
@@ -53,6 +59,7 @@ impl Default for QueueLimit {
             is_at_minimum: false,
             idle_latency: None,
             silent_intervals: 0,
+            fastest_commit: Duration::ZERO,
         }
     }
 }
@@ -85,12 +92,17 @@ impl QueueLimit {
             }
             return;
         }
-        self.update_idle_latency(interval);
+        let is_very_slow = interval.fastest_commit.is_some_and(|fastest| {
+            std::mem::replace(&mut self.fastest_commit, fastest).min(fastest) > VERY_SLOW
+        });
+        self.update_idle_latency(interval, is_very_slow);
         let mut bytes = self.bytes;
         if !commit_time.is_zero() {
             let fast_share = interval.fast_time.div_duration_f64(commit_time);
             let factor = 1.0 + GAIN * (fast_share - FAST_SHARE);
-            if factor < 1.0 {
+            if is_very_slow && interval.fastest_commit > Some(2 * self.fast_latency()) {
+                bytes /= VERY_SLOW_STEP;
+            } else if factor < 1.0 {
                 bytes *= factor.powi(1 + i32::from(self.silent_intervals));
             } else if interval.was_used {
                 bytes = self.raised_bytes() * factor;
@@ -103,14 +115,19 @@ impl QueueLimit {
     }
 
     /// A higher latency is the disk's own only while the queue cannot be its cause.
-    fn update_idle_latency(&mut self, interval: Interval) {
+    fn update_idle_latency(&mut self, interval: Interval, is_very_slow: bool) {
         let Some(fastest) = interval.fastest_commit else {
             return;
         };
         let idle = self.idle_latency.unwrap_or(fastest);
-        let is_queue_short =
-            interval.overlapping_commits == 0 && (self.is_at_minimum || !interval.was_used);
-        let growth = if is_queue_short { LATENCY_GROWTH } else { 1.0 };
+        let is_queue_short = (interval.overlapping_commits == 0 || is_very_slow)
+            && (self.is_at_minimum || !interval.was_used);
+        let step = if is_very_slow {
+            VERY_SLOW_STEP
+        } else {
+            LATENCY_GROWTH
+        };
+        let growth = if is_queue_short { step } else { 1.0 };
         self.idle_latency = Some(fastest.min(idle.mul_f64(growth)));
     }
 }

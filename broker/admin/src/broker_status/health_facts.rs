@@ -52,7 +52,7 @@ pub struct SlowDirectory {
     pub directory: String,
     /// Why its replicas are slow, and the remedy.
     pub cause: String,
-    /// The recent delay of writes, if the cause is the disk or the process.
+    /// The longest recent wait for its replicas, unless the broker is unreachable.
     pub delay_ms: Option<u64>,
     /// Whether the other replicas were well meanwhile. It stays set until the quiet period ends.
     pub is_sick: bool,

@@ -248,6 +248,7 @@ impl Cluster {
         };
         let request = WriteTxnMarkersRequest {
             markers: vec![marker],
+            ..Default::default()
         };
         self.retrying(|cluster| {
             let leader = cluster.leader_for_transactions(partition)?;

@@ -132,6 +132,9 @@ impl BrokerDetails {
     }
 }
 
+/// A replica that is this far behind takes longer to catch up than a failover takes.
+const FAR_BEHIND_MS: u64 = 10_000;
+
 /// Directories with the same cause share a problem, because a process that pauses delays all of them.
 fn slowness_problems(broker: i32, directories: &[SlowDirectory]) -> Vec<Problem> {
     let mut by_cause: BTreeMap<(bool, &str), Vec<String>> = BTreeMap::new();
@@ -139,7 +142,7 @@ fn slowness_problems(broker: i32, directories: &[SlowDirectory]) -> Vec<Problem>
         let directory = &slow.directory;
         let listed = by_cause.entry((slow.is_sick, &slow.cause)).or_default();
         listed.push(match slow.delay_ms {
-            Some(delay_ms) => format!("{directory} (writes take {delay_ms} ms)"),
+            Some(delay_ms) => format!("{directory} (writes wait up to {delay_ms} ms)"),
             None => directory.clone(),
         });
     }
@@ -155,7 +158,15 @@ fn slowness_problems(broker: i32, directories: &[SlowDirectory]) -> Vec<Problem>
             ))
         }
     };
-    by_cause.into_iter().map(problem).collect()
+    let mut problems = Vec::from_iter(by_cause.into_iter().map(problem));
+    let sick = directories.iter().filter(|slow| slow.is_sick);
+    if let Some(delay_ms @ FAR_BEHIND_MS..) = sick.filter_map(|slow| slow.delay_ms).max() {
+        problems.push(ProblemKind::SickBroker.with(format!(
+            "broker {broker} is {} s or more behind its leaders, so the next failure of another broker will stop writes until it has caught up",
+            delay_ms / 1000
+        )));
+    }
+    problems
 }
 
 fn background_problems(broker: i32, facts: &HealthFacts) -> impl Iterator<Item = Problem> {

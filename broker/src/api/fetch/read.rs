@@ -330,7 +330,8 @@ fn watch(
     if let Some(follower) = params.follower {
         result.reservation = leader::reserve(shard, read.partition, result.expected_bytes());
         let position = follower_fetch(follower, read.params);
-        let is_idle = result.bytes() == 0 && partition.is_follower_settled(follower.id, position);
+        let is_idle =
+            result.bytes() == 0 && leader::is_settled(shard, partition, follower, position);
         result.idle_offset = result.idle_offset.filter(|_| is_idle);
     }
     if let Some(watch) = watches.get(read.id) {

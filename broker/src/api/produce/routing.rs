@@ -75,7 +75,8 @@ impl Produce {
         }
         let (body, piece, until) = (body.clone(), piece.to_vec(), until(&self.request));
         let enter = move |owner: Rc<Shard>| {
-            append_order::enter(&owner, source, room, move |owner| {
+            let needs = |append: &Append| (append.id, append_bytes(append.bytes() as u64));
+            append_order::enter_each(&owner, source, piece, needs, move |owner, piece| {
                 append::append_and_wait(owner, &body, &piece, until)
             })
         };

@@ -104,11 +104,7 @@ fn check_log(shard: &Rc<Shard>, log: &Log, is_directory_due: bool) {
         shard.healing.clear_fault(log.id());
         // decides again whether it follows
         tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
-    } else if log.lacks_space()
-        || log.store().is_disk_full()
-        || shard.disks.is_any_hung()
-        || lacks_room
-    {
+    } else if log.lacks_space() || log.store().is_disk_full() || disk.hang.is_hung() || lacks_room {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
         shard.healing.clear_fault(log.id());

@@ -34,7 +34,7 @@ use metadata::image::{PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
-use runtime::tasks;
+use runtime::{clock, tasks};
 use storage::log::{Log, LogId};
 use storage::store::Store;
 
@@ -246,6 +246,16 @@ pub(crate) fn assignment_changed(shard: &Shard, topic: &TopicImage, index: i32, 
             // reassigned while this broker was down
             None => is_new && is_listed(shard, &log_id(topic, index)),
         };
+    let on_standby = (partition.and_then(|partition| partition.directory(shard.settings.node_id)))
+        .filter(|directory| classify(&shard.disks, *directory) == Some(Directory::Standby));
+    if let Some(dir_index) = on_standby.and_then(|directory| shard.disks.with_id(directory))
+        && is_new
+    {
+        // A restart does not show that the directory is well.
+        let (lag_max, now) = (shard.settings.replication.lag_max, clock::monotonic());
+        let shared = &shard.condition.directories[dir_index];
+        shared.update(|findings| findings.quiet_period.begin_or_extend(lag_max, now));
+    }
     if needs_attention {
         shard.healing.track(&log_id(topic, index));
     }

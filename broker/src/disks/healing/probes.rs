@@ -31,8 +31,8 @@ pub(super) struct Answer {
     pub(super) probe: Probe,
     pub(super) at: Duration,
     pub(super) is_corrupt: bool,
-    /// The recent delay of its writes. Apache Kafka reports none.
-    pub(super) delay: Duration,
+    /// See `Findings::is_strained`. Apache Kafka never says so.
+    pub(super) is_strained: bool,
     pub(super) own_listener: ListenerState,
 }
 
@@ -104,7 +104,7 @@ async fn send(shard: Rc<Shard>, peer: i32, probes: Vec<(LogId, Probe)>) {
                 at: clock::monotonic(),
                 is_corrupt,
                 own_listener: ListenerState::from_code(response.listener_state),
-                delay: Duration::from_millis(response.write_delay_ms.unsigned_abs().into()),
+                is_strained: response.is_strained,
             });
             shard.healing.wake();
         }

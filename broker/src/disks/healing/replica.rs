@@ -230,8 +230,11 @@ impl Replica {
 
     /// For how long a leader with this fault waits until its followers have what it has acknowledged.
     fn handover_wait_max(&self, shard: &Shard) -> Duration {
+        let partition = shard.partitions.get(self.id.partition_id());
+        let is_hung =
+            partition.is_some_and(|it| shard.disks.all[shard.disks.of(it.log())].hang.is_hung());
         match self.fault {
-            Some(Fault::Degraded) if !shard.disks.is_any_hung() => Duration::MAX,
+            Some(Fault::Degraded) if !is_hung => Duration::MAX,
             Some(Fault::Degraded | Fault::Corrupt) => UNREADABLE_WAIT_MAX,
             Some(Fault::Incomplete | Fault::Failed | Fault::Unusable) | None => Duration::ZERO,
         }

@@ -5,11 +5,9 @@
 
 use std::time::Duration;
 
+use crate::watchdog::Cause;
 use crate::watchdog::reachability::ListenerState;
-use crate::watchdog::{Cause, Symptom};
 
-/// A peer is well if the delay of this replica is at least this multiple of its own.
-const WELL_FACTOR: u32 = 5;
 const UNREACHABLE_AFTER_MAX: Duration = Duration::from_secs(5);
 
 /// For how long no follower must have fetched. The leader has to act before it removes them from the ISR for their lag.
@@ -17,10 +15,6 @@ pub(super) fn unreachable_after(lag_max: Duration, fetch_wait_max: Duration) -> 
     UNREACHABLE_AFTER_MAX
         .min(lag_max / 3)
         .max(2 * fetch_wait_max)
-}
-
-pub(super) fn is_well(peer_delay: Duration, own: Symptom) -> bool {
-    peer_delay.saturating_mul(WELL_FACTOR) <= own.delay
 }
 
 /// Whether this broker is unreachable, given the attempts of the other in-sync replicas to connect to it, and whether they
@@ -38,10 +32,12 @@ pub(super) struct Facts {
     pub(super) is_confirmed: bool,
     /// The ISR is large enough without this replica.
     pub(super) can_be_spared: bool,
+    /// It leads, and the ISR could spare it with the replicas that are out.
+    pub(super) is_replaceable: bool,
     pub(super) is_on_standby: bool,
     pub(super) has_leader: bool,
-    /// The cause for which the quiet period of its log directory lasts.
-    pub(super) sickness: Option<Cause>,
+    /// Of its log directory.
+    pub(super) is_in_quiet_period: bool,
     /// `millrace.sick.replica.standby.enable`, at a `metadata.version` with directory assignments.
     pub(super) is_enabled: bool,
 }
@@ -56,18 +52,18 @@ pub(super) enum Step {
 }
 
 pub(super) fn next_step(facts: Facts) -> Step {
+    let is_unreachable = facts.symptom == Some(Cause::Unreachable);
     if facts.is_on_standby {
         // An unreachable replica joins an ISR that needs it without leaving standby, or it would be elected again.
-        let may_stay =
-            |cause| facts.can_be_spared || (cause == Cause::Unreachable && facts.has_leader);
-        let stays = facts.is_enabled && facts.sickness.is_some_and(may_stay);
+        let may_stay = facts.can_be_spared || (is_unreachable && facts.has_leader);
+        let stays = facts.is_enabled && facts.is_in_quiet_period && may_stay;
         return if stays { Step::Wait } else { Step::Serve };
     }
-    let Some(cause) = facts.symptom else {
+    if facts.symptom.is_none() {
         return Step::Serve;
-    };
+    }
     // A leader that no follower reaches commits nothing, and it can still follow.
-    let keeps_writes = facts.can_be_spared || cause == Cause::Unreachable;
+    let keeps_writes = facts.can_be_spared || facts.is_replaceable || is_unreachable;
     if facts.is_enabled && facts.is_confirmed && keeps_writes {
         Step::StandBy
     } else {
@@ -83,9 +79,10 @@ mod tests {
         symptom: Some(Cause::SlowDisk),
         is_confirmed: true,
         can_be_spared: true,
+        is_replaceable: false,
         is_on_standby: false,
         has_leader: true,
-        sickness: Some(Cause::SlowDisk),
+        is_in_quiet_period: true,
         is_enabled: true,
     };
 
@@ -122,7 +119,10 @@ mod tests {
             ..SLOW
         };
         assert_eq!(step_with(out, |it| it.symptom = None), Step::Wait);
-        assert_eq!(step_with(out, |it| it.sickness = None), Step::Serve);
+        assert_eq!(
+            step_with(out, |it| it.is_in_quiet_period = false),
+            Step::Serve
+        );
         assert_eq!(step_with(out, |it| it.can_be_spared = false), Step::Serve);
         assert_eq!(step_with(out, |it| it.is_enabled = false), Step::Serve);
     }
@@ -132,7 +132,7 @@ mod tests {
         let needed = Facts {
             is_on_standby: true,
             can_be_spared: false,
-            sickness: Some(Cause::Unreachable),
+            symptom: Some(Cause::Unreachable),
             ..SLOW
         };
         assert_eq!(next_step(needed), Step::Wait);
@@ -151,15 +151,5 @@ mod tests {
             assert!(!is_unreachable(&[Untested], are_silent));
             assert!(!is_unreachable(&[Unreachable, Reachable], are_silent));
         }
-    }
-
-    #[test]
-    fn a_peer_that_is_nearly_as_slow_is_not_well() {
-        let own = Symptom {
-            cause: Cause::SlowDisk,
-            delay: Duration::from_millis(300),
-        };
-        assert!(is_well(Duration::from_millis(60), own));
-        assert!(!is_well(Duration::from_millis(61), own));
     }
 }

@@ -6,65 +6,58 @@ use std::time::Duration;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
+use runtime::clock;
 
 use super::probes::{Answer, Probe};
 use super::rules::Directory;
 use super::sick_rules::{self, Facts, Step};
 use crate::partition::Partition;
-use crate::replication::handover;
+use crate::replication::{handover, sickness};
 use crate::shard::Shard;
-use crate::watchdog::{Cause, DirectoryCondition, Symptom};
+use crate::watchdog::Cause;
 
-fn directory_condition<'a>(shard: &'a Shard, partition: &Partition) -> &'a DirectoryCondition {
-    &shard.condition.directories[shard.disks.of(partition.log())]
+/// Why this replica delays its partition, or would as soon as it had records to replicate.
+pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Cause> {
+    let findings = shard.condition.directories[shard.disks.of(partition.log())].findings();
+    suspicion(shard, partition).or(findings.confirmed(clock::latest()))
 }
 
-fn unreachable_after(shard: &Shard) -> Duration {
-    let settings = &shard.settings.replication;
-    sick_rules::unreachable_after(settings.lag_max, settings.fetch_wait_max)
+/// What this broker has seen itself. A hang counts whoever leads, because Apache Kafka reports nothing.
+fn suspicion(shard: &Shard, partition: &Partition) -> Option<Cause> {
+    let directory = shard.disks.of(partition.log());
+    let hang = shard.disks.all[directory]
+        .is_stalled()
+        .then_some(Cause::SlowDisk);
+    hang.or(shard.replication.sickness.suspicion(directory))
+        .or_else(|| are_followers_silent(shard, partition).then_some(Cause::Unreachable))
 }
 
-/// Why this replica delays its partition, or would as soon as it led and had records to replicate.
-pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
-    observed_symptom(shard, partition).or_else(|| {
-        let sickness = directory_condition(shard, partition).sickness();
-        (sickness == Some(Cause::Unreachable)).then(|| Symptom {
-            cause: Cause::Unreachable,
-            delay: unreachable_after(shard),
-        })
-    })
-}
-
-fn observed_symptom(shard: &Shard, partition: &Partition) -> Option<Symptom> {
-    let of_directory = directory_condition(shard, partition).findings().symptom;
-    of_directory.or_else(|| silent_followers(shard, partition))
-}
-
-fn silent_followers(shard: &Shard, partition: &Partition) -> Option<Symptom> {
+fn are_followers_silent(shard: &Shard, partition: &Partition) -> bool {
     let silence = partition.with_followers(|followers, at| {
         followers.silence_of_all(at, |id| shard.condition.follower_silence(id, at.now))
-    })??;
-    (silence >= unreachable_after(shard)).then_some(Symptom {
-        cause: Cause::Unreachable,
-        delay: silence,
-    })
+    });
+    let settings = &shard.settings.replication;
+    silence.flatten()
+        >= Some(sick_rules::unreachable_after(
+            settings.lag_max,
+            settings.fetch_wait_max,
+        ))
 }
 
 /// Whether this leader hands over if its followers turn out to be well, but unable to reach it.
 pub(crate) fn may_be_unreachable(shard: &Shard, partition: &Partition) -> bool {
-    silent_followers(shard, partition).is_some() && is_enabled(shard, &shard.image())
+    are_followers_silent(shard, partition) && is_enabled(shard, &shard.image())
 }
 
 fn is_enabled(shard: &Shard, image: &ClusterImage) -> bool {
-    shard.current_settings.borrow().replication.has_sick_standby
-        && image.metadata_version() >= DIRECTORIES
+    sickness::is_enabled(shard) && image.metadata_version() >= DIRECTORIES
 }
 
 /// Returns whether a replica that is to go on standby can ask for that now. An unreachable leader stays, and goes on
 /// acknowledging, if its followers cannot be sent what it has acknowledged.
 pub(super) fn prepare_standby(shard: &Rc<Shard>, id: PartitionId) -> bool {
     let must_stay = shard.partitions.get(id).is_some_and(|partition| {
-        symptom(shard, &partition).is_some_and(|symptom| symptom.cause == Cause::Unreachable)
+        symptom(shard, &partition) == Some(Cause::Unreachable)
             && !handover::can_push(shard, &partition)
     });
     !must_stay && handover::prepare(shard, id, Duration::MAX)
@@ -72,7 +65,7 @@ pub(super) fn prepare_standby(shard: &Rc<Shard>, id: PartitionId) -> bool {
 
 /// The next step of an open replica that has no fault. `answer_of` returns a peer's recent response, or else asks it.
 pub(super) fn next_step(
-    shard: &Shard,
+    shard: &Rc<Shard>,
     image: &ClusterImage,
     (id, assignment): (PartitionId, &PartitionImage),
     directory: Directory,
@@ -83,40 +76,40 @@ pub(super) fn next_step(
         return Step::Serve;
     };
     let node_id = shard.settings.node_id;
-    let condition = directory_condition(shard, &partition);
+    let dir_index = shard.disks.of(partition.log());
+    let findings = shard.condition.directories[dir_index].findings();
     let is_on_standby = directory == Directory::Standby;
-    let symptom = symptom(shard, &partition);
+    let (symptom, suspicion) = (symptom(shard, &partition), suspicion(shard, &partition));
     let mut is_confirmed = false;
-    if let Some(symptom) = symptom.filter(|_| !is_on_standby) {
+    if let Some(cause) = symptom.filter(|_| !is_on_standby) {
         let peers = assignment.isr.iter().filter(|peer| **peer != node_id);
-        let tests_listener = symptom.cause == Cause::Unreachable;
+        let tests_listener = cause == Cause::Unreachable;
         let probe = |peer: &i32| Probe {
             tests_listener,
             ..Probe::new(*peer, assignment)
         };
         let answers = Vec::from_iter(peers.map(|peer| answer_of(probe(peer))));
-        let is_well = |answer: &Option<Answer>| {
-            answer.is_some_and(|answer| {
-                !answer.is_corrupt && sick_rules::is_well(answer.delay, symptom)
-            })
-        };
+        let is_intact = |answer: &Option<Answer>| answer.is_some_and(|answer| !answer.is_corrupt);
         let listeners = Vec::from_iter(answers.iter().flatten().map(|answer| answer.own_listener));
-        let is_observed = observed_symptom(shard, &partition).is_some();
+        let is_own_fault = if tests_listener {
+            sick_rules::is_unreachable(&listeners, suspicion.is_some())
+        } else {
+            !answers.iter().flatten().all(|answer| answer.is_strained)
+        };
+        let is_known = !tests_listener && findings.confirmed(clock::latest()).is_some();
         is_confirmed = !answers.is_empty()
-            && answers.iter().all(is_well)
-            && (!tests_listener || sick_rules::is_unreachable(&listeners, is_observed));
-        if is_confirmed && is_observed {
-            condition.confirm(symptom.cause);
-        }
+            && answers.iter().all(is_intact)
+            && (is_known || (is_own_fault && sickness::confirm(shard, dir_index, cause)));
     }
     let min_isr = shard.topic_config(image, topic).min_insync_replicas as usize;
     sick_rules::next_step(Facts {
-        symptom: symptom.map(|symptom| symptom.cause),
+        symptom,
         is_confirmed,
         can_be_spared: controller::can_be_spared(image, assignment, node_id, min_isr),
+        is_replaceable: is_confirmed && sickness::is_replaceable(shard, id, &partition),
         is_on_standby,
         has_leader: assignment.leader != NO_LEADER,
-        sickness: condition.sickness(),
+        is_in_quiet_period: findings.quiet_period.lasts(clock::latest()),
         is_enabled: is_enabled(shard, image),
     })
 }

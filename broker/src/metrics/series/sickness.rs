@@ -1,10 +1,11 @@
-//! What the watchdog has found about this broker. Pure.
+//! What the watchdog has found about this broker. Pure but for the clock.
 
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
 use crate::watchdog::Cause;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let now = runtime::clock::monotonic();
     let directories = scrape.volumes.iter().zip(&scrape.condition.directories);
     let directories = Vec::from_iter(
         directories.map(|((path, _), condition)| (path.display(), condition.findings())),
@@ -17,7 +18,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
                 for cause in Cause::ALL {
                     family.add(
                         &[("directory", path), ("cause", &cause.name())],
-                        (findings.sickness == Some(cause)).into(),
+                        (findings.sickness(now) == Some(cause)).into(),
                     );
                 }
             }
@@ -25,10 +26,10 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.many(
         "millrace_log_dir_commit_delay_seconds",
-        "The delay of the last commits to the log directory, or that caused by pauses of the process if it is longer, in seconds.",
+        "The longest wait for a replicated partition of the log directory in the last 20 s: for a write, for a pause of the process, or as a leader has reported it, in seconds.",
         |family| {
             for (path, findings) in &directories {
-                family.add(&[("directory", path)], findings.delay.as_secs_f64());
+                family.add(&[("directory", path)], findings.longest_wait(now).as_secs_f64());
             }
         },
     );

@@ -85,7 +85,8 @@ pub(super) async fn close(
 
 /// Waits until the produces in flight can be acknowledged.
 async fn drain(shard: &Rc<Shard>, partition: &Partition) {
-    drop(append_order::hold(shard).await);
+    let directory = shard.disks.of(partition.log());
+    drop(append_order::hold(shard, directory).await);
     until_committed(partition).await;
 }
 

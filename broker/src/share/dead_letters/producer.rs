@@ -100,6 +100,7 @@ async fn append(shard: Rc<Shard>, id: PartitionId, batch: Bytes) -> Result<(), E
     ];
     append_order::enter(
         &shard,
+        append_order::directory_of(&shard, id),
         Source::Background,
         append_bytes(bytes),
         move |shard| {

@@ -1,0 +1,138 @@
+//! Compares the replicas of a partition by how long it has waited for each. Pure.
+
+use std::time::Duration;
+
+/// A replica is better than another if the waits for that one are at least this multiple of its own.
+const BETTER_FACTOR: u32 = 4;
+
+/// A member of the ISR, or a replica that is kept out of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replica {
+    pub(super) id: i32,
+    pub(super) is_in_isr: bool,
+    pub(super) is_slow: bool,
+    pub(super) waits: Duration,
+}
+
+impl Replica {
+    fn is_better_than(&self, other: &Self) -> bool {
+        other.is_slow && self.waits * BETTER_FACTOR <= other.waits
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Replicas {
+    /// The leader is the first.
+    pub(super) all: Vec<Replica>,
+    /// How many the ISR must keep.
+    pub(super) needed: usize,
+}
+
+impl Replicas {
+    fn better_than(&self, one: &Replica) -> impl Iterator<Item = &Replica> {
+        self.all.iter().filter(|other| other.is_better_than(one))
+    }
+
+    pub(super) fn followers_in_isr(&self) -> impl Iterator<Item = &Replica> {
+        self.all[1..].iter().filter(|replica| replica.is_in_isr)
+    }
+
+    /// Whether the partition waits for this replica alone.
+    pub(super) fn is_sick(&self, one: &Replica) -> bool {
+        self.better_than(one).count() >= (self.all.len() - 1).clamp(1, 2)
+    }
+
+    /// Then the leader's link is the suspect. A single follower may be at fault itself.
+    pub(super) fn are_all_followers_late(&self) -> bool {
+        let is_late = |follower| self.all[0].is_better_than(follower);
+        self.all.len() > 2 && self.all[1..].iter().all(is_late)
+    }
+
+    /// Whether an ISR without this member would be faster and large enough, if the replicas that are out were in it.
+    pub(super) fn is_replaceable(&self, member: &Replica) -> bool {
+        self.better_than(member).count() >= self.needed
+    }
+
+    /// Whether the ISR has enough better members already.
+    pub(super) fn may_leave(&self, member: &Replica) -> bool {
+        let better = self.better_than(member);
+        better.filter(|other| other.is_in_isr).count() >= self.needed
+    }
+
+    /// Whether a replica that is out is to join, so that a worse follower can leave.
+    pub(super) fn is_wanted(&self, id: i32) -> bool {
+        self.followers_in_isr().any(|member| {
+            self.is_replaceable(member)
+                && !self.may_leave(member)
+                && self.better_than(member).any(|better| better.id == id)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The replicas have the ids from 1, and the last `out` of them are not in the ISR.
+    fn replicas(waits_ms: &[u64], out: usize) -> Replicas {
+        let replica = |(index, wait_ms): (usize, &u64)| Replica {
+            id: i32::try_from(index).unwrap() + 1,
+            is_in_isr: index + out < waits_ms.len(),
+            is_slow: *wait_ms >= 200,
+            waits: Duration::from_millis(*wait_ms),
+        };
+        let all = waits_ms.iter().enumerate().map(replica).collect();
+        Replicas { all, needed: 2 }
+    }
+
+    fn ids_where(replicas: &Replicas, rule: fn(&Replicas, &Replica) -> bool) -> Vec<i32> {
+        let found = replicas.all.iter().filter(|one| rule(replicas, one));
+        found.map(|one| one.id).collect()
+    }
+
+    #[test]
+    fn a_replica_is_sick_if_it_is_slow_alone() {
+        for (waits_ms, sick, leaving) in [
+            (&[0, 0, 300][..], &[3][..], &[3][..]),
+            (&[300, 0, 0], &[1], &[1]),
+            (&[0, 250, 3_000], &[3], &[3]),
+            (&[0, 0, 0, 300, 300], &[4, 5], &[4, 5]),
+            (&[0, 300], &[2], &[]),
+            (&[0, 0, 150], &[], &[]),
+            (&[0, 100, 300], &[], &[]),
+            (&[300, 300, 300], &[], &[]),
+            (&[300], &[], &[]),
+        ] {
+            let all = replicas(waits_ms, 0);
+            assert_eq!(ids_where(&all, Replicas::is_sick), sick, "{waits_ms:?}");
+            assert_eq!(
+                ids_where(&all, Replicas::may_leave),
+                leaving,
+                "{waits_ms:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_replica_returns_only_to_replace_a_worse_follower() {
+        let worse_member = replicas(&[0, 3_000, 250], 1);
+        assert!(worse_member.is_wanted(3) && !worse_member.may_leave(&worse_member.all[1]));
+        for waits_ms in [
+            [0, 0, 250],
+            [0, 500, 250],
+            [3_000, 3_000, 250],
+            [3_000, 0, 250],
+        ] {
+            assert!(!replicas(&waits_ms, 1).is_wanted(3), "{waits_ms:?}");
+        }
+        assert!(!replicas(&[0, 0, 3_000, 250], 1).is_wanted(4));
+    }
+
+    #[test]
+    fn the_leader_is_the_suspect_if_only_its_followers_are_late() {
+        assert!(replicas(&[0, 300, 400], 0).are_all_followers_late());
+        for waits_ms in [&[0, 300][..], &[0, 0, 300], &[300, 300, 300]] {
+            assert!(!replicas(waits_ms, 0).are_all_followers_late());
+        }
+    }
+}

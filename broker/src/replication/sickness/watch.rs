@@ -1,0 +1,125 @@
+//! Measures for how long some of a shard's busy partitions wait for each replica. Shell.
+//!
+//! It looks at intervals, so that a request costs nothing. A wait begins when a replica lacks records, and ends when it
+//! has those. Waits are counted in intervals, so the time for which this shard cannot run is charged to no replica.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use protocol::partition_id::PartitionId;
+use runtime::{clock, tasks};
+
+use super::{FollowerId, is_kept_out};
+use crate::shard::Shard;
+
+const INTERVAL: Duration = Duration::from_millis(50);
+const ROUND: Duration = Duration::from_secs(1);
+/// A round takes this long if the shard can run only once in 100 ms, which is the usual period of a CPU quota.
+const STARVED_ROUND: Duration = Duration::from_millis(1_800);
+/// A round adds this many partitions, and keeps as many of those that still wait.
+const PARTITIONS_MAX: usize = 64;
+
+/// The log end offset that a replica has yet to reach, and for how long it has not.
+type Marks = BTreeMap<i32, (i64, Duration)>;
+
+#[derive(Default)]
+pub(super) struct Watch {
+    pub(super) partitions: BTreeMap<PartitionId, Marks>,
+    /// The position in the list of busy partitions from which the next round takes them.
+    turn: usize,
+    /// For how long each log directory had been saturated before this round.
+    saturated: BTreeMap<usize, Duration>,
+}
+
+impl Watch {
+    pub(super) async fn round(&mut self, shard: &Shard) {
+        self.choose(shard);
+        let began = clock::monotonic();
+        let mut writes = vec![Duration::ZERO; shard.disks.all.len()];
+        if self.partitions.is_empty() {
+            return tasks::sleep(ROUND).await;
+        }
+        for _ in 0..ROUND.as_millis() / INTERVAL.as_millis() {
+            tasks::sleep(INTERVAL).await;
+            for (id, marks) in &mut self.partitions {
+                if observe(shard, *id, marks, &mut writes).is_none() {
+                    marks.clear();
+                }
+            }
+        }
+        let now = clock::monotonic();
+        let is_starved = now >= began + STARVED_ROUND;
+        for (index, store) in shard.disks.online() {
+            let status = store.scheduler().status();
+            let saturated = status.short_of_bandwidth + status.short_of_operations;
+            let before = self.saturated.insert(index, saturated).unwrap_or(saturated);
+            shard.condition.directories[index].update(|findings| {
+                findings.writes.record(writes[index], now);
+                if is_starved || saturated > before {
+                    findings.overload.record(ROUND, now);
+                }
+            });
+        }
+    }
+
+    fn choose(&mut self, shard: &Shard) {
+        self.partitions.retain(|_, marks| !marks.is_empty());
+        while self.partitions.len() > PARTITIONS_MAX {
+            self.partitions.pop_last();
+        }
+        let (image, busy) = (shard.image(), shard.load.active.borrow());
+        self.turn = (self.turn + PARTITIONS_MAX) % busy.len().max(1);
+        let (later, first) = busy.split_at(self.turn);
+        let is_replicated = |id: &&PartitionId| {
+            (image.partition(**id)).is_some_and(|assignment| assignment.replicas.len() > 1)
+        };
+        let chosen = first.iter().chain(later).filter(is_replicated);
+        for id in chosen.take(PARTITIONS_MAX) {
+            self.partitions.entry(*id).or_default();
+        }
+    }
+}
+
+/// `writes` has the longest wait for each log directory of this broker. Returns `None` if the partition is gone.
+fn observe(
+    shard: &Shard,
+    id: PartitionId,
+    marks: &mut Marks,
+    writes: &mut [Duration],
+) -> Option<()> {
+    let (partition, image) = (shard.partitions.get(id)?, shard.image());
+    let (assignment, log) = (image.partition(id)?, partition.log());
+    for &replica in &assignment.replicas {
+        let is_own = replica == shard.settings.node_id;
+        let end = if is_own {
+            Some(log.durable().get())
+        } else {
+            partition
+                .with_followers(|followers, _| followers.end_offset_of(replica))
+                .flatten()
+        };
+        // Any other replica catches up as fast as it can, and nothing depends on how long that takes.
+        let counts = || {
+            assignment.isr.contains(&replica)
+                || (is_kept_out(shard, assignment, replica)
+                    && !assignment.adding_replicas.contains(&replica))
+        };
+        let Some(end) = end.filter(|end| *end < log.end_offset() && counts()) else {
+            marks.remove(&replica);
+            continue;
+        };
+        let (mark, wait) = marks.entry(replica).or_insert((end, Duration::ZERO));
+        *wait += INTERVAL;
+        if end >= *mark {
+            (*mark, *wait) = (log.end_offset(), Duration::ZERO);
+        } else if is_own {
+            let longest = &mut writes[shard.disks.of(log)];
+            *longest = (*wait).max(*longest);
+        } else if let Some(key) = FollowerId::of(&image, assignment, replica) {
+            let mut followers = shard.replication.sickness.followers.borrow_mut();
+            let is_in_isr = assignment.isr.contains(&replica);
+            (followers.entry(key).or_default()).record(*wait, is_in_isr, clock::latest());
+        }
+    }
+    Some(())
+}
