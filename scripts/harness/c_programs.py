@@ -8,7 +8,7 @@ import paths
 from harness.commands import run
 
 SOURCES = Path(__file__).parent
-OPTIONS = ["-O2", "-Wall", "-Wextra", "-Werror"]
+GCC = ["gcc", "-std=c23", "-O2", "-Wall", "-Wextra", "-Werror"]
 
 
 def compiled(name: str) -> Path:
@@ -18,6 +18,6 @@ def compiled(name: str) -> Path:
     if not program.exists():
         program.parent.mkdir(parents=True, exist_ok=True)
         unfinished = program.with_suffix(f".{os.urandom(8).hex()}")  # other tests may be compiling it too
-        run("gcc", "-std=c23", *OPTIONS, "-o", unfinished, source)
+        run(*GCC, "-o", unfinished, source)
         unfinished.replace(program)
     return program

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from harness import Connection, Node, run, wait_until
+from harness.c_programs import GCC
 from pausing import pause
 
 # More frequent polls would take CPU time from the nodes.
@@ -32,20 +33,7 @@ class Stepper:
         self._clock, library = directory / "clock", directory / "stepped_clock.so"
         self._clock.touch()
         self._set_clock(0)
-        run(
-            "gcc",
-            "-std=c23",
-            "-shared",
-            "-fPIC",
-            "-O2",
-            "-Wall",
-            "-Wextra",
-            "-Werror",
-            "-o",
-            library,
-            CLOCK_SOURCE,
-            "-ldl",
-        )
+        run(*GCC, "-shared", "-fPIC", "-o", library, CLOCK_SOURCE, "-ldl")
         for node in nodes:
             node.prefix = ["env", f"LD_PRELOAD={library}", f"STEPPED_CLOCK={self._clock}", *node.prefix]
 
