@@ -21,6 +21,9 @@ use super::tests::run;
 const LENGTH: Duration = Duration::from_secs(40);
 /// What one handover and one catch-up may take on a volume whose every operation takes 300 ms.
 const ALLOWANCE: Duration = Duration::from_secs(5);
+/// Some faults block only what their broker leads. If the first handover has made it lead more, it needs this long to notice
+/// its fault and hand that over in turn.
+const SECOND_HANDOVER: Duration = Duration::from_secs(10);
 const GRAY_FAULTS: [GrayFault; 9] = [
     GrayFault::SlowVolume,
     GrayFault::SlowDirectory,
@@ -80,7 +83,17 @@ pub(crate) fn compare(seed: u64, pool: &ExtentPool) -> Report {
     let with_rule = plan(seed, true);
     let (mut on, off) = (run(&with_rule, pool), run(&plan(seed, false), pool));
     let mut pairs = on.longest_gaps.iter().zip(&off.longest_gaps);
-    let is_worse = pairs.any(|(on, off)| *on > *off + ALLOWANCE);
+    let allowance = match with_rule.compared_faults.get(1) {
+        Some((
+            _,
+            Fault::Gray {
+                fault: GrayFault::Firewall | GrayFault::CutFromController,
+                ..
+            },
+        )) => SECOND_HANDOVER,
+        _ => ALLOWANCE,
+    };
+    let is_worse = pairs.any(|(on, off)| *on > *off + allowance);
     let worse = is_worse.then(|| {
         let (faults, on, off) = (
             &with_rule.compared_faults,

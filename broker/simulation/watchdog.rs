@@ -43,7 +43,7 @@ impl WatchdogThread {
     pub(crate) fn check(&mut self, machine: &Machine) {
         let was_replaced = self.condition.is_replaced();
         let former_sickness = self.sickness;
-        self.watchdog.check(machine.own_now());
+        self.watchdog.check(machine.own_now(), || Duration::ZERO);
         self.next_check = self.env.world.now() + CHECK_INTERVAL;
         let is_replaced = self.condition.is_replaced();
         let listeners = &self.env.listeners;

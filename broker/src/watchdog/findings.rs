@@ -43,9 +43,7 @@ impl Cause {
             Self::SlowLink => {
                 "its replication is slow although its disk is not. Check its network and its CPU"
             }
-            Self::Pauses => {
-                "its process keeps pausing. Check its host, its CPU quota and its memory"
-            }
+            Self::Pauses => "its process keeps pausing. Check its host and its memory",
             Self::Unreachable => {
                 "its followers cannot reach it. Check the firewall and its inter-broker listener"
             }

@@ -85,14 +85,17 @@ impl Watchdog {
         }
     }
 
-    /// Call this after each sleep of [`CHECK_INTERVAL`].
-    pub(crate) fn check(&mut self, now: Duration) {
+    /// Call this after each sleep of [`CHECK_INTERVAL`]. `throttled` returns for how long the CPU quota has been exhausted
+    /// since its last call. A pause for that reason comes with the load, so it is no symptom.
+    pub(crate) fn check(&mut self, now: Duration, throttled: impl FnOnce() -> Duration) {
         let expected = std::mem::replace(&mut self.last_check, now) + CHECK_INTERVAL;
+        let late_by = now.saturating_sub(expected);
+        let pause = (late_by >= WAIT_MIN && throttled() < late_by / 2).then_some(late_by);
         self.check_threads();
         self.check_replacement();
         self.check_quorum_leadership(now);
         for index in 0..self.dirs.len() {
-            self.check_directory(index, now.saturating_sub(expected), now);
+            self.check_directory(index, pause, now);
         }
     }
 
@@ -170,10 +173,10 @@ impl Watchdog {
         }
     }
 
-    fn check_directory(&mut self, index: usize, late_by: Duration, now: Duration) {
+    fn check_directory(&mut self, index: usize, pause: Option<Duration>, now: Duration) {
         let shared = &self.condition.directories[index];
-        if late_by >= WAIT_MIN {
-            shared.update(|findings| findings.pauses.record(late_by, now));
+        if let Some(pause) = pause {
+            shared.update(|findings| findings.pauses.record(pause, now));
         }
         if shared.findings().symptom(now).is_some() {
             shared.update(|findings| findings.quiet_period.extend(now));

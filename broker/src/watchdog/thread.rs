@@ -6,6 +6,7 @@ use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
+use std::time::Duration;
 
 use config::Settings;
 use runtime::clock;
@@ -61,8 +62,13 @@ pub(crate) fn start(
     let condition = Arc::clone(&watchdog.condition);
     let (stop, stopped) = mpsc::sync_channel(0);
     let run = move || {
+        let read = || host::cpu::quota().map_or(Duration::ZERO, |quota| quota.exhausted);
+        let mut exhausted = read();
         while stopped.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            watchdog.check(clock::monotonic());
+            watchdog.check(clock::monotonic(), || {
+                let before = std::mem::replace(&mut exhausted, read());
+                exhausted.saturating_sub(before)
+            });
             let is_replaced = condition.is_replaced();
             for listener in &mut client_listeners {
                 if let Err(error) = listener.set_listening(!is_replaced, backlog) {

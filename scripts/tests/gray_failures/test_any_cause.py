@@ -59,6 +59,7 @@ def test_the_replica_is_out_for_as_long_as_its_fault_lasts(cluster, fault, role)
     during_fault, cause = FAULTS[fault]
     with sick.load(RECORD_BYTES):
         with during_fault(sick):
+            sick.wait_for_log_line("this broker is sick")
             sick.wait_until_out()
             assert_holds(lambda: sick.are_isrs(*sick.peers), "it stays out", QUIET_SECONDS + 5)
         assert sick.node.metric("millrace_log_dir_sick", cause=cause) == 1

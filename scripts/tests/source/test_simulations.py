@@ -26,8 +26,14 @@ def test_many_seeds_of_a_crate(crate, example, seeds):
     run_script(*IDLE_PRIORITY, "cargo", "run", "-p", f"millrace-{crate}", "--example", example, "--", "--seeds", seeds)
 
 
-@pytest.mark.parametrize("seeds", RANGES)
-def test_many_seeds_of_the_cluster(seeds):
+@pytest.mark.parametrize(
+    ("test", "seeds"),
+    [
+        *(pytest.param("fixed", *seeds.values, id=seeds.id, marks=seeds.marks) for seeds in RANGES),
+        pytest.param("the_rule", f"0..{SEEDS_PER_TEST}", id="sick-replicas"),
+    ],
+)
+def test_many_seeds_of_the_cluster(test, seeds):
     environment = {"MILLRACE_CLUSTER_SEEDS": seeds}
-    selection = ["--bin", "millrace", "simulation::tests::fixed"]
+    selection = ["--bin", "millrace", f"simulation::tests::{test}"]
     run_rust_tests(*OPTIMIZED, *selection, environment=environment, launcher=IDLE_PRIORITY)

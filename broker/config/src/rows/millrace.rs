@@ -73,7 +73,7 @@ Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
 Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,
     "Fast failover: move leadership off a broker as soon as its address refuses connections, without waiting for broker.session.timeout.ms. If false, a controller probes no broker, and a broker is not probed.";
 Bool "millrace.sick.replica.standby.enable" = "true", ANY, ClusterWide, HONOURED,
-    "A replica gives up leadership and leaves the ISR while its disk is slow, its node keeps pausing or its followers cannot reach it, provided that the other replicas are well and enough remain.";
+    "A replica gives up leadership and leaves the ISR while its partitions wait for it alone or its followers cannot reach it, provided that enough replicas remain.";
 Bool "millrace.auto.balance.enable" = "false", ANY, ClusterWide, HONOURED,
     "When an empty broker joins, the active controller moves its share of the replicas and preferred leaders to it.";
 Long "millrace.auto.balance.delay.ms" = "300000", ZERO, ClusterWide, HONOURED,

@@ -1,6 +1,6 @@
 //! When an intact replica goes on standby because it delays its partition, and when it returns. Pure.
 //!
-//! It goes on fetching meanwhile. So its disk keeps showing whether it is slow, and it is nearly up to date when the ISR
+//! It goes on fetching meanwhile. So its leader keeps seeing whether it is slow, and it is nearly up to date when the ISR
 //! needs it.
 
 use std::time::Duration;

@@ -26,7 +26,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.many(
         "millrace_log_dir_commit_delay_seconds",
-        "The longest wait for a replicated partition of the log directory in the last 20 s: for a write, for a pause of the process, or as a leader has reported it, in seconds.",
+        "The longest wait of a partition for the log directory in the last 20 s: for a write, for a pause of the process, or as a leader has reported it, in seconds.",
         |family| {
             for (path, findings) in &directories {
                 family.add(&[("directory", path)], findings.longest_wait(now).as_secs_f64());

@@ -20,9 +20,12 @@ pub(super) const SICK: i8 = 2;
 /// The leader has taken over from one of them, and has a symptom too.
 pub(super) const HANDOVER_FAILED: i8 = 3;
 
-/// Does nothing while the same report is in flight. Apache Kafka ignores it.
+/// Does nothing if the follower has restarted, or the same report is in flight. Apache Kafka ignores it.
 pub(super) fn send(shard: &Rc<Shard>, to: FollowerId, verdict: i8, wait: Duration) {
-    if !(shard.replication.sickness.reports.borrow_mut()).insert((to, verdict)) {
+    let in_flight = &shard.replication.sickness.reports;
+    if !shard.image().is_registered(to.broker, to.epoch)
+        || !in_flight.borrow_mut().insert((to, verdict))
+    {
         return;
     }
     let request = OffsetForLeaderEpochRequest {

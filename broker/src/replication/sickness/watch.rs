@@ -1,7 +1,7 @@
 //! Measures for how long some of a shard's busy partitions wait for each replica. Shell.
 //!
 //! It looks at intervals, so that a request costs nothing. A wait begins when a replica lacks records, and ends when it
-//! has those. Waits are counted in intervals, so the time for which this shard cannot run is charged to no replica.
+//! has those. The time for which this shard cannot run is charged to no replica.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,9 +40,11 @@ impl Watch {
             return tasks::sleep(ROUND).await;
         }
         for _ in 0..ROUND.as_millis() / INTERVAL.as_millis() {
+            let before = clock::monotonic();
             tasks::sleep(INTERVAL).await;
+            let passed = clock::monotonic().saturating_sub(before).min(2 * INTERVAL);
             for (id, marks) in &mut self.partitions {
-                if observe(shard, *id, marks, &mut writes).is_none() {
+                if observe(shard, *id, marks, passed, &mut writes).is_none() {
                     marks.clear();
                 }
             }
@@ -67,14 +69,10 @@ impl Watch {
         while self.partitions.len() > PARTITIONS_MAX {
             self.partitions.pop_last();
         }
-        let (image, busy) = (shard.image(), shard.load.active.borrow());
+        let busy = shard.load.active.borrow();
         self.turn = (self.turn + PARTITIONS_MAX) % busy.len().max(1);
         let (later, first) = busy.split_at(self.turn);
-        let is_replicated = |id: &&PartitionId| {
-            (image.partition(**id)).is_some_and(|assignment| assignment.replicas.len() > 1)
-        };
-        let chosen = first.iter().chain(later).filter(is_replicated);
-        for id in chosen.take(PARTITIONS_MAX) {
+        for id in first.iter().chain(later).take(PARTITIONS_MAX) {
             self.partitions.entry(*id).or_default();
         }
     }
@@ -85,6 +83,7 @@ fn observe(
     shard: &Shard,
     id: PartitionId,
     marks: &mut Marks,
+    passed: Duration,
     writes: &mut [Duration],
 ) -> Option<()> {
     let (partition, image) = (shard.partitions.get(id)?, shard.image());
@@ -109,7 +108,7 @@ fn observe(
             continue;
         };
         let (mark, wait) = marks.entry(replica).or_insert((end, Duration::ZERO));
-        *wait += INTERVAL;
+        *wait += passed;
         if end >= *mark {
             (*mark, *wait) = (log.end_offset(), Duration::ZERO);
         } else if is_own {
