@@ -13,11 +13,11 @@ use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 use runtime::event::Event;
 
-use crate::partition::Partition;
+use crate::partition::{Partition, ReplicaState};
 use crate::replication::fetch_size::{FetchMemory, FetchSize, LateBytes};
+use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::requests::Drain;
-use crate::replication::{peers, throttle};
 use crate::shard::Shard;
 use crate::shard::stalls::StallKind;
 
@@ -69,7 +69,7 @@ impl Fetchers {
             return;
         }
         assert_ne!(leader, shard.settings.node_id, "a broker follows itself");
-        let is_awaited = is_new_epoch && is_in_isr(shard, id);
+        let is_awaited = is_new_epoch && partition.state() == ReplicaState::Follower;
         self.fetcher(shard, leader)
             .add(id, Rc::clone(partition), is_awaited);
     }
@@ -187,8 +187,4 @@ impl Fetcher {
 /// The limit for what the fetchers of a shard request beyond their base sizes, and for the late bytes of each log directory.
 pub(super) fn memory_budget(shard: &Shard) -> usize {
     (shard.settings).per_shard(shard.settings.limits.request_memory_bytes)
-}
-
-pub(super) fn is_in_isr(shard: &Shard, id: PartitionId) -> bool {
-    throttle::is_in_isr(shard, id, shard.settings.node_id)
 }

@@ -84,8 +84,8 @@ pub(crate) fn fetched(
 }
 
 /// The offset that a follower needs to join the ISR. One that is kept out joins only if the ISR cannot spare it, or to replace
-/// a worse member. It may be unable to append, and would leave and join for as long as the high watermark stands still. So
-/// even then it joins only if it has every record, or if that commits more of them.
+/// a worse member. On standby it may be unable to append, and would leave and join for as long as the high watermark stands
+/// still. So even then it joins only if it has every record, or if that commits more of them.
 fn offset_to_join(
     shard: &Shard,
     id: PartitionId,
@@ -104,6 +104,8 @@ fn offset_to_join(
     let commits_more = end_offset.min(high_watermark + 1);
     if controller::can_be_spared(&image, assignment, follower, min_isr) {
         sickness::is_wanted(shard, id, partition, follower).then_some(commits_more)
+    } else if !controller::is_on_standby(&image, assignment, follower) {
+        Some(high_watermark)
     } else if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
         Some(commits_more)
     } else {
@@ -164,7 +166,7 @@ pub(crate) fn replica_in_rack(
 pub(crate) fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -> bool {
     throttle::of(shard, Traffic::Leader).is_some_and(|throttle| throttle.delay().is_some())
         && throttle::covers(shard, Traffic::Leader, id)
-        && !throttle::is_in_isr(shard, id, follower.id)
+        && !throttle::is_exempt(shard, id, follower.id)
 }
 
 /// Reserves throttle quota for records that were read for a follower. They count only until the response is built,
@@ -180,7 +182,7 @@ pub(crate) fn reserve(shard: &Shard, id: PartitionId, bytes: usize) -> Option<Re
 /// Counts bytes of a throttled replica that are sent to a follower.
 pub(crate) fn sent(shard: &Shard, id: PartitionId, follower: Follower, bytes: usize) {
     if let Some(throttle) = throttle::of(shard, Traffic::Leader) {
-        throttle.record(bytes, throttle::is_in_isr(shard, id, follower.id));
+        throttle.record(bytes, throttle::is_exempt(shard, id, follower.id));
     }
 }
 
@@ -216,7 +218,7 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
         assignment.is_some_and(|assignment| {
             (image.is_replica_online(assignment, follower)
                 || controller::is_corrupt(&image, assignment, follower))
-                && !sickness::is_kept_out(shard, assignment, follower)
+                && offset_to_join(shard, id, partition, follower).is_some()
         })
     };
     partition.commit_replicated(&CommitRules {

@@ -16,7 +16,7 @@ use storage::log::Log;
 
 use crate::partition::Partition;
 use crate::replication::fetch_size::{FetchSize, Grant, Round};
-use crate::replication::fetcher::{Fetcher, is_in_isr};
+use crate::replication::fetcher::Fetcher;
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::progress::Retry;
 use crate::replication::requests::Sent;
@@ -137,7 +137,10 @@ impl Fetcher {
                     && received > 0
                     && throttle::covers(shard, Traffic::Follower, id)
                 {
-                    throttle.record(received, is_in_isr(shard, id));
+                    throttle.record(
+                        received,
+                        throttle::is_exempt(shard, id, shard.settings.node_id),
+                    );
                 }
                 let is_throttled = may_grow && throttle::may_delay(shard, id, self.leader);
                 round.is_throttled |= is_throttled;

@@ -23,7 +23,7 @@ use runtime::{clock, tasks};
 
 use crate::replication::FETCHES_IN_FLIGHT_MAX;
 use crate::replication::fetch_size::FetchSize;
-use crate::replication::fetcher::{Fetcher, is_in_isr, memory_budget};
+use crate::replication::fetcher::{Fetcher, memory_budget};
 use crate::replication::plan::{Listed, Position};
 use crate::replication::receive::denies_leadership;
 use crate::replication::throttle::{self, Reservation, Traffic};
@@ -340,7 +340,9 @@ impl Fetcher {
         let mut plan = self.plan.borrow_mut();
         let mut ids: Vec<PartitionId> = plan.to_send().collect();
         ids.retain(|id| throttle::covers(shard, Traffic::Follower, *id));
-        ids.retain(|id| !plan.is_caught_up(*id) && !is_in_isr(shard, *id));
+        ids.retain(|id| {
+            !plan.is_caught_up(*id) && !throttle::is_exempt(shard, *id, shard.settings.node_id)
+        });
         plan.sort_by_last_progress(&mut ids);
         let mut reservations = Vec::new();
         for id in ids {

@@ -8,6 +8,7 @@ use protocol::partition_id::PartitionId;
 use runtime::clock;
 use security::quota::rate::Rate;
 
+use crate::replication::sickness;
 use crate::shard::Shard;
 
 /// The rate that means no limit.
@@ -100,22 +101,14 @@ pub(super) fn may_delay(shard: &Shard, id: PartitionId, leader: i32) -> bool {
         config.throttled_at_leader.contains(id.index, leader)
             || config.throttled_at_follower.contains(id.index, node_id)
     });
-    is_listed && !is_in_isr(shard, id, node_id)
+    is_listed && !is_exempt(shard, id, node_id)
 }
 
-/// A member of the ISR is never delayed, or it would drop out. Its traffic still counts.
-pub(super) fn is_in_isr(
-    shard: &Shard,
-    PartitionId {
-        topic_id: topic,
-        index,
-    }: PartitionId,
-    broker: i32,
-) -> bool {
+/// A member of the ISR is never delayed, or it would drop out. Nor is a replica that is kept out for being sick, or it could
+/// not show that it is well. Their traffic still counts.
+pub(super) fn is_exempt(shard: &Shard, id: PartitionId, broker: i32) -> bool {
     let image = shard.image();
-    let topic = image.topic_by_id(topic);
-    let partition = topic.and_then(|topic| topic.partition(index));
-    partition.is_some_and(|partition| partition.isr.contains(&broker))
+    (image.partition(id)).is_some_and(|assignment| sickness::is_measured(shard, assignment, broker))
 }
 
 impl Throttle {

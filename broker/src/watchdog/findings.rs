@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use super::quiet_period::{QuietPeriod, RELAPSE_WITHIN};
-use super::waits::Waits;
+use super::waits::{WAIT_MIN, WORSE_FACTOR, Waits};
 
-/// A directory is strained if it was in this many of the last so many seconds. That shows sooner than a slow replica.
-const STRAINED_SECONDS: (usize, usize) = (3, 10);
+/// A directory is overloaded if it was in this many of the last so many seconds. That shows sooner than a slow replica.
+const OVERLOADED_SECONDS: (usize, usize) = (3, 10);
+/// After a long wait. That is longer than a peer suspects itself for a wait that both have had.
+const STRAINED_FOR_SECONDS: usize = 6;
 /// For how long replicas go on standby after a confirmation. Leaders repeat theirs every second.
 const CONFIRMED_FOR: Duration = Duration::from_secs(3);
 
@@ -64,8 +66,9 @@ pub(crate) struct Findings {
     /// Its replicas stay on standby meanwhile. One that begins at startup has no cause until a leader reports a wait.
     pub(crate) quiet_period: QuietPeriod,
     cause: Option<Cause>,
-    confirmed_until: Duration,
-    handovers_fail_until: Duration,
+    pub(crate) confirmed_at: Duration,
+    /// When a handover has not helped, and the longest wait then.
+    failed_handover: Option<(Duration, Duration)>,
 }
 
 impl Findings {
@@ -76,13 +79,14 @@ impl Findings {
     }
 
     pub(crate) fn is_overloaded(&self, now: Duration) -> bool {
-        let (seconds_min, span) = STRAINED_SECONDS;
+        let (seconds_min, span) = OVERLOADED_SECONDS;
         self.overload.slow_seconds(span, now) >= seconds_min
     }
 
     /// Whether it has a reason of its own to be late, and would be no better as a leader.
     pub(crate) fn is_strained(&self, now: Duration) -> bool {
-        self.is_overloaded(now) || self.writes.is_recent(now) || self.pauses.is_recent(now)
+        let has_waited = |waits: &Waits| waits.slow_seconds(STRAINED_FOR_SECONDS, now) > 0;
+        self.is_overloaded(now) || has_waited(&self.writes) || has_waited(&self.pauses)
     }
 
     /// The cause for which the quiet period lasts.
@@ -92,7 +96,8 @@ impl Findings {
 
     /// The cause for which further replicas go on standby.
     pub(crate) fn confirmed(&self, now: Duration) -> Option<Cause> {
-        let is_current = |cause: &Cause| *cause == Cause::Unreachable || now < self.confirmed_until;
+        let is_current =
+            |cause: &Cause| *cause == Cause::Unreachable || now < self.confirmed_at + CONFIRMED_FOR;
         self.sickness(now).filter(is_current)
     }
 
@@ -114,16 +119,19 @@ impl Findings {
             self.sickness(now).unwrap_or(Cause::SlowLink)
         }));
         self.quiet_period.begin_or_extend(lag_max, now);
-        self.confirmed_until = now + CONFIRMED_FOR;
+        self.confirmed_at = now;
     }
 
     /// Records that a symptom has followed the leadership from one broker to the next.
-    pub(crate) fn note_failed_handover(&mut self, now: Duration) {
-        self.handovers_fail_until = now + RELAPSE_WITHIN;
+    pub(crate) fn note_failed_handover(&mut self, wait: Duration, now: Duration) {
+        self.failed_handover = Some((now, wait.max(WAIT_MIN)));
     }
 
+    /// A symptom that is much worse has another cause.
     pub(crate) fn do_handovers_fail(&self, now: Duration) -> bool {
-        now < self.handovers_fail_until
+        self.failed_handover.is_some_and(|(at, wait)| {
+            now < at + RELAPSE_WITHIN && self.longest_wait(now) < WORSE_FACTOR * wait
+        })
     }
 }
 
@@ -149,6 +157,17 @@ mod tests {
         assert_eq!(cause_after_report(&mut findings), Cause::Pauses);
         findings.confirm(Some(Cause::Unreachable), LAG_MAX, NOW);
         assert_eq!(cause_after_report(&mut findings), Cause::Unreachable);
+    }
+
+    #[test]
+    fn a_failed_handover_prevents_the_next_unless_the_symptom_is_much_worse() {
+        let mut findings = Findings::default();
+        findings.note_failed_handover(SECOND, NOW);
+        findings.writes.record(2 * SECOND, NOW);
+        assert!(findings.do_handovers_fail(NOW));
+        assert!(!findings.do_handovers_fail(NOW + RELAPSE_WITHIN));
+        findings.writes.record(4 * SECOND, NOW);
+        assert!(!findings.do_handovers_fail(NOW));
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(crate) use self::condition::{BrokerCondition, DirectoryCondition};
 pub(crate) use self::findings::{Cause, Findings};
 use self::progress::Progress;
 pub(crate) use self::quiet_period::{QuietPeriod, RELAPSE_WITHIN};
-pub(crate) use self::waits::{WAIT_MIN, Waits};
+pub(crate) use self::waits::{WAIT_MIN, WORSE_FACTOR, Waits};
 
 /// A pause of 300 ms always makes a sleep of this length too long by [`WAIT_MIN`].
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// A shorter wait is no symptom. A link between regions, or a throttled disk or CPU, can delay a write by 100 ms.
 pub(crate) const WAIT_MIN: Duration = Duration::from_millis(200);
+/// Waits count as worse than others if they are at least this multiple of them.
+pub(crate) const WORSE_FACTOR: u32 = 4;
 const WINDOW_SECONDS: usize = 20;
 /// What has had a long wait in this many seconds of the window is slow.
 const SLOW_SECONDS_MIN: usize = 5;
@@ -41,6 +43,11 @@ impl Waits {
 
     pub(crate) fn is_slow(&self, now: Duration) -> bool {
         self.is_recent(now) && self.slow_seconds(WINDOW_SECONDS, now) >= SLOW_SECONDS_MIN
+    }
+
+    /// What is known to have been slow needs less to count as slow still, because its earlier waits may be unknown.
+    pub(crate) fn is_still_slow(&self, now: Duration) -> bool {
+        self.is_slow(now) || self.slow_seconds(RECENT_SECONDS, now) >= RECENT_SECONDS - 1
     }
 
     /// The measure by which replicas are compared.

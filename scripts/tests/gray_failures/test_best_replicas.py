@@ -2,7 +2,8 @@
 
 import pytest
 
-from harness import KIB, MIB, SlowVolume, VerifiedLoad, error_codes, produce_request, record_batch, wait_until
+from harness import KIB, MIB, Admin, SlowVolume, VerifiedLoad, error_codes, produce_request, record_batch, wait_until
+from harness.admin import BROKER_RESOURCE
 from harness.health import status
 from harness.log_directories import directories_of
 from harness.mixed_cluster import MixedCluster
@@ -43,7 +44,9 @@ def test_a_restart_does_not_end_standby(cluster):
         sick.node.volume.set_limits(SLOW)
         wait_until(lambda: all(found["offline_replicas"] for found in sick.partitions()), "it is on standby")
         sick.node.volume.set_limits(FAST)
-        sick.node.restart()
+        sick.node.stop()
+        sick.node.spawn()
+        wait_until(lambda: not sick.is_fenced(), "the broker is back")
         sick.node.volume.set_limits(SLOW)
         assert_holds(lambda: sick.are_isrs(*sick.peers), "it stays out", 2 * QUIET_SECONDS)
         assert sick.node.metric("millrace_log_dir_sick", cause="slow_disk") == 1
@@ -95,6 +98,31 @@ def test_a_handover_that_has_not_helped_is_not_repeated(cluster):
         wait_until(lambda: leader() == sick.node.id, "the broker leads again")
         with random_pauses(sick.node, 0.2, 0.8):
             assert_holds(lambda: leader() == sick.node.id, "it stays leader", 12)
+
+
+@pytest.mark.isolated
+def test_a_leader_with_a_slow_link_does_not_put_its_only_follower_on_standby(cluster):
+    sick = SickBroker(cluster, Layout.SEPARATE_CONTROLLER, has_network=True)
+    sick.start(2, leads=False)
+    follower = sick.peers[0]
+    cluster.admin.create_topic("pair", assignment=[[sick.node.id, follower.id]])
+    with VerifiedLoad(cluster, "pair", RECORDS_PER_SECOND, 4 * KIB), sick.network.throttled(sick.node.id, 100 * KIB):
+        sick.wait_for_log_line("wait for this follower alone")
+        sick.wait_until_back()
+        assert_holds(lambda: not follower.log_lines("is sick"), "the follower counts as well", 5)
+
+
+def test_a_replication_throttle_does_not_keep_a_replica_on_standby(cluster):
+    sick = start(cluster, SHORT_QUIET_PERIOD)
+    sides = ("leader", "follower")
+    cluster.admin.alter_topic(TOPIC, {f"{side}.replication.throttled.replicas": "*" for side in sides})
+    for node in cluster.brokers:
+        rates = {f"{side}.replication.throttled.rate": 20 * KIB for side in sides}
+        Admin([node]).alter_configs(BROKER_RESOURCE, str(node.id), rates)
+    with sick.load(5 * KIB):
+        sick.node.volume.set_limits(SLOW)
+        sick.wait_until_out()
+        sick.node.volume.set_limits(FAST)
 
 
 def test_a_follower_of_apache_kafka_that_keeps_pausing_stays_out(new_cluster):

@@ -25,7 +25,7 @@ def start(cluster, limits, leaders=BROKERS):
 
 
 def assert_none_was_sick(brokers):
-    assert not [line for node in brokers for line in node.log_lines("is sick|asks to be fenced")]
+    assert not [line for node in brokers for line in node.log_lines("is sick|follower alone|asks to be fenced")]
 
 
 @pytest.mark.parametrize("leaders", [1, BROKERS])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import KIB, Admin, SlowVolume, wait_until
+from harness import KIB, Admin, SlowVolume, VerifiedLoad, wait_until
 from harness.leader_acks import LeaderAcks
 from harness.mixed_cluster import MixedCluster
 from harness.sick_broker import TOPIC, Layout, SickBroker
@@ -73,7 +73,10 @@ def test_a_leader_that_learns_late_of_its_successor_acknowledges_only_what_is_re
     sick.start()
     sick.cluster.admin.alter_topic(TOPIC, {"millrace.durability": durability})
     records = LeaderAcks(TOPIC)
-    sick.node.volume.set_limits(SlowVolume(latency_seconds=0.5))
-    write_until_replaced(sick, records)
-    sick.node.volume.set_limits(SlowVolume())
+    # A relaxed partition does not wait for the disk, but follows its neighbour.
+    sick.cluster.admin.create_topic("neighbour", assignment=[[node.id for node in (sick.node, *sick.peers)]])
+    with VerifiedLoad(sick.cluster, "neighbour", 10, 100):
+        sick.node.volume.set_limits(SlowVolume(latency_seconds=0.5))
+        write_until_replaced(sick, records)
+        sick.node.volume.set_limits(SlowVolume())
     records.assert_survive(Admin(sick.peers))

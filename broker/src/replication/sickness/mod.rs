@@ -30,8 +30,8 @@ use crate::watchdog::{Cause, Findings, QuietPeriod, RELAPSE_WITHIN, WAIT_MIN, Wa
 const JUDGED_FOR: Duration = Duration::from_secs(2);
 /// A follower that has not fetched for this long is down, or cannot reach its leader.
 const SILENT_AFTER: Duration = Duration::from_secs(3);
-/// A symptom that shows within this time after a handover has come with the leadership.
-const HANDOVER_JUDGED_FOR: Duration = Duration::from_secs(30);
+/// A symptom takes 5 s or more to show. One that is confirmed this soon after a handover has come with the leadership.
+const HANDOVER_JUDGED_FOR: Duration = Duration::from_secs(12);
 
 /// A log directory of another broker, until that restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +64,8 @@ struct Follower {
     judged_until: Duration,
     /// It stays out of the ISR meanwhile, also if it cannot go on standby.
     quiet_period: QuietPeriod,
+    /// What it is told meanwhile.
+    verdict: i8,
 }
 
 impl Follower {
@@ -111,6 +113,12 @@ pub(super) fn is_kept_out(shard: &Shard, assignment: &PartitionImage, broker: i3
     (is_quiet && is_enabled(shard)) || controller::is_on_standby(&image, assignment, broker)
 }
 
+/// Whether a replica is expected to keep up. Any other one catches up as fast as it may, however long that takes.
+pub(super) fn is_measured(shard: &Shard, assignment: &PartitionImage, broker: i32) -> bool {
+    assignment.isr.contains(&broker)
+        || (is_kept_out(shard, assignment, broker) && !assignment.adding_replicas.contains(&broker))
+}
+
 /// Returns `None` unless this broker leads the partition.
 fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<Replicas> {
     let (image, now, node_id) = (shard.image(), clock::latest(), shard.settings.node_id);
@@ -121,6 +129,7 @@ fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<
         id,
         is_in_isr: assignment.isr.contains(&id),
         is_slow: waits.is_slow(now),
+        is_late: waits.is_recent(now),
         waits: waits.total(now),
     };
     let own = findings_of(shard, partition);
@@ -202,12 +211,14 @@ pub(crate) fn confirm(shard: &Rc<Shard>, directory: usize, cause: Cause) -> bool
             "the handover to this broker has not helped, so it keeps its partitions: {}",
             cause.description()
         );
-        shared.update(|findings| findings.note_failed_handover(now));
-        reports::send(shard, former, reports::HANDOVER_FAILED, Duration::ZERO);
+        let wait = shared.findings().longest_wait(now);
+        shared.update(|findings| findings.note_failed_handover(wait, now));
+        reports::send(shard, former, reports::HANDOVER_FAILED, wait);
     }
     let findings = shared.findings();
     let is_sick = !(may_be_load && findings.do_handovers_fail(now));
-    if is_sick && findings.confirmed(now) != Some(cause) {
+    // Each replica of the directory gets here.
+    if is_sick && now > findings.confirmed_at + WAIT_MIN {
         let lag_max = shard.settings.replication.lag_max;
         shared.update(|findings| findings.confirm(Some(cause), lag_max, now));
     }
@@ -235,10 +246,16 @@ fn judge(shard: &Rc<Shard>, id: PartitionId, partition: &Partition) -> Option<Ca
         let follower = followers.get_mut(&key)?;
         if now < follower.judged_until && !follower.quiet_period.lasts(now) {
             (follower.quiet_period).begin_or_extend(shard.settings.replication.lag_max, now);
+            let is_sure = replicas.has_prompt_follower() && own.sickness(now).is_none();
+            follower.verdict = if is_sure {
+                reports::SICK
+            } else {
+                reports::SUSPECT
+            };
             tracing::warn!(
                 follower = replica.id, partition = %partition.log().id(),
                 wait_ms = follower.waits.longest(now).as_millis(),
-                "follower is sick: its partitions wait for it alone"
+                "partitions wait for this follower alone; it leaves each ISR that can spare it"
             );
         }
     }
@@ -266,11 +283,11 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         sickness.suspicions.replace(suspicions.collect());
         let now = clock::monotonic();
         sickness.followers.borrow_mut().retain(|key, follower| {
-            if follower.waits.is_slow(now) {
+            if follower.waits.is_still_slow(now) {
                 follower.quiet_period.extend(now);
                 let is_sick = follower.quiet_period.lasts(now);
                 let verdict = if is_sick {
-                    reports::SICK
+                    follower.verdict
                 } else {
                     reports::SLOW
                 };

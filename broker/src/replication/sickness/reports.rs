@@ -17,8 +17,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const SLOW: i8 = 1;
 /// The leader's partitions have waited for them alone.
 pub(super) const SICK: i8 = 2;
+/// The same, but the leader's link may be the cause. It counts only if their broker has a symptom.
+pub(super) const SUSPECT: i8 = 3;
 /// The leader has taken over from one of them, and has a symptom too.
-pub(super) const HANDOVER_FAILED: i8 = 3;
+pub(super) const HANDOVER_FAILED: i8 = 4;
 
 /// Does nothing if the follower has restarted, or the same report is in flight. Apache Kafka ignores it.
 pub(super) fn send(shard: &Rc<Shard>, to: FollowerId, verdict: i8, wait: Duration) {
@@ -56,8 +58,11 @@ pub(crate) fn receive(shard: &Shard, report: &Report) {
     let wait = Duration::from_millis(report.wait_ms.unsigned_abs().into());
     shard.condition.directories[index].update(|findings| {
         if report.verdict == HANDOVER_FAILED {
-            findings.note_failed_handover(now);
-        } else if report.verdict == SICK || findings.quiet_period.lasts(now) {
+            findings.note_failed_handover(wait, now);
+        } else if report.verdict == SICK
+            || (report.verdict == SUSPECT && findings.symptom(now).is_some())
+            || findings.quiet_period.lasts(now)
+        {
             findings.reported.record(wait, now);
             findings.confirm(None, lag_max, now);
         }

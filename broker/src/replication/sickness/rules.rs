@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-/// A replica is better than another if the waits for that one are at least this multiple of its own.
-const BETTER_FACTOR: u32 = 4;
+use crate::watchdog::WORSE_FACTOR;
 
 /// A member of the ISR, or a replica that is kept out of it.
 #[derive(Clone, Copy, Debug)]
@@ -11,12 +10,14 @@ pub(super) struct Replica {
     pub(super) id: i32,
     pub(super) is_in_isr: bool,
     pub(super) is_slow: bool,
+    /// It has caused a long wait just now.
+    pub(super) is_late: bool,
     pub(super) waits: Duration,
 }
 
 impl Replica {
     fn is_better_than(&self, other: &Self) -> bool {
-        other.is_slow && self.waits * BETTER_FACTOR <= other.waits
+        other.is_slow && self.waits * WORSE_FACTOR <= other.waits
     }
 }
 
@@ -40,6 +41,11 @@ impl Replicas {
     /// Whether the partition waits for this replica alone.
     pub(super) fn is_sick(&self, one: &Replica) -> bool {
         self.better_than(one).count() >= (self.all.len() - 1).clamp(1, 2)
+    }
+
+    /// Whether a follower shows that the leader's link is not why another one is slow.
+    pub(super) fn has_prompt_follower(&self) -> bool {
+        self.all[1..].iter().any(|follower| !follower.is_late)
     }
 
     /// Then the leader's link is the suspect. A single follower may be at fault itself.
@@ -79,6 +85,7 @@ mod tests {
             id: i32::try_from(index).unwrap() + 1,
             is_in_isr: index + out < waits_ms.len(),
             is_slow: *wait_ms >= 200,
+            is_late: *wait_ms >= 200,
             waits: Duration::from_millis(*wait_ms),
         };
         let all = waits_ms.iter().enumerate().map(replica).collect();
@@ -130,6 +137,8 @@ mod tests {
 
     #[test]
     fn the_leader_is_the_suspect_if_only_its_followers_are_late() {
+        assert!(replicas(&[0, 0, 300], 0).has_prompt_follower());
+        assert!(!replicas(&[0, 300], 0).has_prompt_follower());
         assert!(replicas(&[0, 300, 400], 0).are_all_followers_late());
         for waits_ms in [&[0, 300][..], &[0, 0, 300], &[300, 300, 300]] {
             assert!(!replicas(waits_ms, 0).are_all_followers_late());

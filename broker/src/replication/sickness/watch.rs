@@ -9,7 +9,7 @@ use std::time::Duration;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 
-use super::{FollowerId, is_kept_out};
+use super::{FollowerId, is_measured};
 use crate::shard::Shard;
 
 const INTERVAL: Duration = Duration::from_millis(50);
@@ -19,8 +19,15 @@ const STARVED_ROUND: Duration = Duration::from_millis(1_800);
 /// A round adds this many partitions, and keeps as many of those that still wait.
 const PARTITIONS_MAX: usize = 64;
 
-/// The log end offset that a replica has yet to reach, and for how long it has not.
-type Marks = BTreeMap<i32, (i64, Duration)>;
+/// A log end offset, and its age.
+type Mark = (i64, Duration);
+
+#[derive(Default)]
+pub(super) struct Marks {
+    latest: Mark,
+    /// The one that each replica has yet to reach.
+    awaited: BTreeMap<i32, Mark>,
+}
 
 #[derive(Default)]
 pub(super) struct Watch {
@@ -45,7 +52,7 @@ impl Watch {
             let passed = clock::monotonic().saturating_sub(before).min(2 * INTERVAL);
             for (id, marks) in &mut self.partitions {
                 if observe(shard, *id, marks, passed, &mut writes).is_none() {
-                    marks.clear();
+                    marks.awaited.clear();
                 }
             }
         }
@@ -56,7 +63,9 @@ impl Watch {
             let saturated = status.short_of_bandwidth + status.short_of_operations;
             let before = self.saturated.insert(index, saturated).unwrap_or(saturated);
             shard.condition.directories[index].update(|findings| {
-                findings.writes.record(writes[index], now);
+                if !is_starved {
+                    findings.writes.record(writes[index], now);
+                }
                 if is_starved || saturated > before {
                     findings.overload.record(ROUND, now);
                 }
@@ -65,7 +74,7 @@ impl Watch {
     }
 
     fn choose(&mut self, shard: &Shard) {
-        self.partitions.retain(|_, marks| !marks.is_empty());
+        self.partitions.retain(|_, marks| !marks.awaited.is_empty());
         while self.partitions.len() > PARTITIONS_MAX {
             self.partitions.pop_last();
         }
@@ -88,6 +97,10 @@ fn observe(
 ) -> Option<()> {
     let (partition, image) = (shard.partitions.get(id)?, shard.image());
     let (assignment, log) = (image.partition(id)?, partition.log());
+    marks.latest.1 += passed;
+    if marks.latest.0 != log.end_offset() {
+        marks.latest = (log.end_offset(), Duration::ZERO);
+    }
     for &replica in &assignment.replicas {
         let is_own = replica == shard.settings.node_id;
         let end = if is_own {
@@ -97,20 +110,18 @@ fn observe(
                 .with_followers(|followers, _| followers.end_offset_of(replica))
                 .flatten()
         };
-        // Any other replica catches up as fast as it can, and nothing depends on how long that takes.
-        let counts = || {
-            assignment.isr.contains(&replica)
-                || (is_kept_out(shard, assignment, replica)
-                    && !assignment.adding_replicas.contains(&replica))
-        };
+        let counts = || is_measured(shard, assignment, replica);
         let Some(end) = end.filter(|end| *end < log.end_offset() && counts()) else {
-            marks.remove(&replica);
+            marks.awaited.remove(&replica);
             continue;
         };
-        let (mark, wait) = marks.entry(replica).or_insert((end, Duration::ZERO));
+        let (mark, wait) = marks
+            .awaited
+            .entry(replica)
+            .or_insert((end, Duration::ZERO));
         *wait += passed;
         if end >= *mark {
-            (*mark, *wait) = (log.end_offset(), Duration::ZERO);
+            (*mark, *wait) = marks.latest;
         } else if is_own {
             let longest = &mut writes[shard.disks.of(log)];
             *longest = (*wait).max(*longest);
