@@ -83,8 +83,8 @@ pub(crate) fn fetched(
     }
 }
 
-/// The offset that a follower needs to join the ISR. One that is kept out joins only if the ISR cannot spare it, or to replace
-/// a worse member. On standby it may be unable to append, and would leave and join for as long as the high watermark stands
+/// The offset that a follower needs to join the ISR. One that is kept out joins only if the ISR cannot spare it, or a member
+/// is no better. On standby it may be unable to append, and would leave and join for as long as the high watermark stands
 /// still. So even then it joins only if it has every record, or if that commits more of them.
 fn offset_to_join(
     shard: &Shard,

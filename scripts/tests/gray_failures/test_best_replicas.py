@@ -38,6 +38,31 @@ def test_a_slow_replica_replaces_a_slower_one(cluster, role):
         worse.volume.set_limits(FAST)
 
 
+def test_a_replica_returns_when_all_are_as_slow(cluster):
+    sick = start(cluster)
+    with sick.load():
+        sick.node.volume.set_limits(SLOW)
+        sick.wait_until_out()
+        for peer in sick.peers:
+            peer.volume.set_limits(SLOW)
+        sick.wait_until_back()
+        for node in cluster.brokers:
+            node.volume.set_limits(FAST)
+
+
+def test_partitions_with_rare_writes_show_a_slow_disk_together(cluster):
+    sick = start(cluster)
+    leader, partitions = sick.peers[0], 200
+    cluster.admin.create_topic("t", assignment=[[node.id for node in (*sick.peers, sick.node)]] * partitions)
+    cluster.fill("t", 1, batch_bytes=1)
+    sick.node.volume.set_limits(SLOW)
+    with leader.connect() as connection:
+        for partition in range(40):
+            assert connection.produce("t", partition, record_batch([b"x"]))["error_code"] == 0
+    assert leader.log_lines("wait for this follower alone")
+    sick.node.volume.set_limits(FAST)
+
+
 def test_a_restart_does_not_end_standby(cluster):
     sick = start(cluster, SHORT_QUIET_PERIOD)
     with sick.load():

@@ -72,3 +72,11 @@ def test_a_pause_of_all_brokers(cluster):
             time.sleep(6)
         load.wait_for_progress(1000)
     assert_none_was_sick(brokers)
+
+
+def test_a_leader_that_holds_back_small_fetches(cluster):
+    brokers = cluster.start(BROKERS, settings={"replica.fetch.min.bytes": MIB})
+    cluster.admin.create_topic(TOPIC, PARTITIONS, replicas=BROKERS)
+    with VerifiedLoad(cluster, TOPIC, 100, 100) as load:
+        load.wait_for_progress(1200)
+    assert_none_was_sick(brokers)

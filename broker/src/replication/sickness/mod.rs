@@ -153,7 +153,7 @@ fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<
     Some(Replicas { all, needed })
 }
 
-/// Whether a follower that is kept out is to join the ISR, because a member is worse.
+/// Whether a follower that is kept out is to join the ISR, because a member is no better.
 pub(super) fn is_wanted(
     shard: &Shard,
     id: PartitionId,

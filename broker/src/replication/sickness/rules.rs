@@ -65,12 +65,17 @@ impl Replicas {
         better.filter(|other| other.is_in_isr).count() >= self.needed
     }
 
-    /// Whether a replica that is out is to join, so that a worse follower can leave.
+    /// Whether the ISR gains nothing from keeping a replica out, because it needs a slow member that is not clearly better.
     pub(super) fn is_wanted(&self, id: i32) -> bool {
-        self.followers_in_isr().any(|member| {
-            self.is_replaceable(member)
-                && !self.may_leave(member)
-                && self.better_than(member).any(|better| better.id == id)
+        self.all.iter().find(|out| out.id == id).is_some_and(|out| {
+            let is_better =
+                |it: &&Replica| !it.is_slow || it.waits * (WORSE_FACTOR / 2) <= out.waits;
+            self.all
+                .iter()
+                .filter(|it| it.is_in_isr)
+                .filter(is_better)
+                .count()
+                < self.needed
         })
     }
 }
@@ -121,15 +126,16 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_returns_only_to_replace_a_worse_follower() {
-        let worse_member = replicas(&[0, 3_000, 250], 1);
-        assert!(worse_member.is_wanted(3) && !worse_member.may_leave(&worse_member.all[1]));
+    fn a_replica_returns_if_a_member_is_about_as_slow_or_worse() {
         for waits_ms in [
-            [0, 0, 250],
-            [0, 500, 250],
-            [3_000, 3_000, 250],
+            [0, 3_000, 250],
             [3_000, 0, 250],
+            [0, 300, 0],
+            [300, 300, 300],
         ] {
+            assert!(replicas(&waits_ms, 1).is_wanted(3), "{waits_ms:?}");
+        }
+        for waits_ms in [[0, 0, 250], [0, 0, 0], [0, 250, 900]] {
             assert!(!replicas(&waits_ms, 1).is_wanted(3), "{waits_ms:?}");
         }
         assert!(!replicas(&[0, 0, 3_000, 250], 1).is_wanted(4));

@@ -16,7 +16,7 @@ const INTERVAL: Duration = Duration::from_millis(50);
 const ROUND: Duration = Duration::from_secs(1);
 /// A round takes this long if the shard can run only once in 100 ms, which is the usual period of a CPU quota.
 const STARVED_ROUND: Duration = Duration::from_millis(1_800);
-/// A round adds this many partitions, and keeps as many of those that still wait.
+/// A round adds this many busy partitions, keeps as many of those that still wait, and adds as many that become busy.
 const PARTITIONS_MAX: usize = 64;
 
 /// A log end offset, and its age.
@@ -46,10 +46,12 @@ impl Watch {
         if self.partitions.is_empty() {
             return tasks::sleep(ROUND).await;
         }
+        let mut listed = shard.load.active.borrow().len();
         for _ in 0..ROUND.as_millis() / INTERVAL.as_millis() {
             let before = clock::monotonic();
             tasks::sleep(INTERVAL).await;
             let passed = clock::monotonic().saturating_sub(before).min(2 * INTERVAL);
+            listed = self.add_new(shard, listed);
             for (id, marks) in &mut self.partitions {
                 if observe(shard, *id, marks, passed, &mut writes).is_none() {
                     marks.awaited.clear();
@@ -71,6 +73,17 @@ impl Watch {
                 }
             });
         }
+    }
+
+    /// Adds the partitions that have become busy since the list had this length, and returns its length now. A partition with
+    /// rare writes waits only right after it has been listed.
+    fn add_new(&mut self, shard: &Shard, listed: usize) -> usize {
+        let busy = shard.load.active.borrow();
+        let room = (3 * PARTITIONS_MAX).saturating_sub(self.partitions.len());
+        for id in busy.get(listed..).unwrap_or(&busy).iter().take(room) {
+            self.partitions.entry(*id).or_default();
+        }
+        busy.len()
     }
 
     fn choose(&mut self, shard: &Shard) {
@@ -128,7 +141,11 @@ fn observe(
         } else if let Some(key) = FollowerId::of(&image, assignment, replica) {
             let mut followers = shard.replication.sickness.followers.borrow_mut();
             let is_in_isr = assignment.isr.contains(&replica);
-            (followers.entry(key).or_default()).record(*wait, is_in_isr, clock::latest());
+            let settings = &shard.settings.replication;
+            // With `replica.fetch.min.bytes`, the leader itself holds back a small response.
+            let wait = wait
+                .saturating_sub(settings.fetch_wait_max * (settings.fetch_bytes_min > 1).into());
+            (followers.entry(key).or_default()).record(wait, is_in_isr, clock::latest());
         }
     }
     Some(())
