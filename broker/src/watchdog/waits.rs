@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(crate) const WAIT_MIN: Duration = Duration::from_millis(200);
 /// Waits count as worse than others if they are at least this multiple of them.
 pub(crate) const WORSE_FACTOR: u32 = 4;
-const WINDOW_SECONDS: usize = 20;
+pub(super) const WINDOW_SECONDS: usize = 20;
 /// What has had a long wait in this many seconds of the window is slow.
 const SLOW_SECONDS_MIN: usize = 5;
 /// A symptom ends after this many seconds without a long wait.
@@ -19,7 +19,8 @@ pub(crate) struct Waits([(u64, Duration); WINDOW_SECONDS]);
 impl Waits {
     /// Records a wait that has lasted until `now`.
     pub(crate) fn record(&mut self, wait: Duration, now: Duration) {
-        let covered = wait.as_secs().clamp(1, WINDOW_SECONDS as u64);
+        let seconds = wait.as_secs() + u64::from(wait.subsec_nanos() > 0);
+        let covered = seconds.clamp(1, WINDOW_SECONDS as u64);
         for second in (now.as_secs() + 1).saturating_sub(covered)..=now.as_secs() {
             let slot = &mut self.0[(second % WINDOW_SECONDS as u64) as usize];
             *slot = (second, wait).max(*slot);
@@ -72,7 +73,7 @@ mod tests {
             (5, 300, 1_000, true),
             (5, 300, 4_000, true),
             (1, 12_000, 16_000, true),
-            (2, 3_000, 6_000, true),
+            (2, 2_900, 7_000, true),
             (4, 300, 1_000, false),
             (1, 4_000, 5_000, false),
             (20, 300, 6_000, false),

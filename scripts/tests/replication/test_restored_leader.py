@@ -119,6 +119,8 @@ def test_a_backup_that_ends_in_what_the_others_have_only_in_the_remote_tier(clus
     wait_until(lambda: not any(file.exists() for file in first_segments), "local segments are deleted")
     end_offsets = cluster.admin.end_offsets("t")
     crash_all_and_restore(cluster, last, others, backup)
+    for node in others:  # the restored broker leads a partition of that topic only after it has copied the rest
+        node.expect_errors("the remote tier cannot be read: __remote_log_metadata.*NOT_LEADER_OR_FOLLOWER")
     lifecycle.start(*others)
     lifecycle.start(last)
     assert cluster.admin.end_offsets("t") == end_offsets

@@ -93,6 +93,9 @@ pub(super) fn next_step(
         let listeners = Vec::from_iter(answers.iter().flatten().map(|answer| answer.own_listener));
         let is_own_fault = if tests_listener {
             sick_rules::is_unreachable(&listeners, suspicion.is_some())
+        } else if cause == Cause::Pauses {
+            // Nothing has compared them with those of the peers.
+            !answers.iter().flatten().any(|answer| answer.is_strained)
         } else {
             !answers.iter().flatten().all(|answer| answer.is_strained)
         };
