@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::quiet_period::{QuietPeriod, RELAPSE_WITHIN};
-use super::waits::{WAIT_MIN, WINDOW_SECONDS, WORSE_FACTOR, Waits};
+use super::waits::{WAIT_MIN, WORSE_FACTOR, Waits};
 
 /// A directory is overloaded if it was in this many of the last so many seconds. That shows sooner than a slow replica.
 const OVERLOADED_SECONDS: (usize, usize) = (3, 10);
@@ -89,7 +89,7 @@ impl Findings {
         self.is_overloaded(now)
             || has_waited(&self.writes)
             || has_waited(&self.pauses)
-            || self.pauses.slow_seconds(WINDOW_SECONDS, now) > 1
+            || self.pauses.is_repeated(now)
     }
 
     /// The cause for which the quiet period lasts.

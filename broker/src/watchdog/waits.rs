@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(crate) const WAIT_MIN: Duration = Duration::from_millis(200);
 /// Waits count as worse than others if they are at least this multiple of them.
 pub(crate) const WORSE_FACTOR: u32 = 4;
-pub(super) const WINDOW_SECONDS: usize = 20;
+const WINDOW_SECONDS: usize = 20;
 /// What has had a long wait in this many seconds of the window is slow.
 const SLOW_SECONDS_MIN: usize = 5;
 /// A symptom ends after this many seconds without a long wait.
@@ -44,6 +44,15 @@ impl Waits {
 
     pub(crate) fn is_slow(&self, now: Duration) -> bool {
         self.is_recent(now) && self.slow_seconds(WINDOW_SECONDS, now) >= SLOW_SECONDS_MIN
+    }
+
+    /// Whether it has had more than a single long wait.
+    pub(crate) fn is_repeated(&self, now: Duration) -> bool {
+        self.slow_seconds(WINDOW_SECONDS, now) > 1
+    }
+
+    pub(crate) fn has_long_been_slow(&self, now: Duration) -> bool {
+        self.slow_seconds(WINDOW_SECONDS, now) >= 2 * SLOW_SECONDS_MIN
     }
 
     /// What is known to have been slow needs less to count as slow still, because its earlier waits may be unknown.

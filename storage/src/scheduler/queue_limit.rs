@@ -131,3 +131,34 @@ impl QueueLimit {
         self.idle_latency = Some(fastest.min(idle.mul_f64(growth)));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn commit(limit: &mut QueueLimit, millis: u64) {
+        let latency = Duration::from_millis(millis);
+        let is_fast = latency <= limit.fast_latency();
+        limit.update(Interval {
+            bytes_per_second: 1e6,
+            was_used: true,
+            fast_time: latency * is_fast.into(),
+            slow_time: latency * (!is_fast).into(),
+            fastest_commit: Some(latency),
+            overlapping_commits: 1,
+        });
+    }
+
+    #[test]
+    fn a_lasting_high_latency_is_believed_within_a_few_commits_and_a_single_one_is_not() {
+        let mut limit = QueueLimit::default();
+        commit(&mut limit, 1);
+        commit(&mut limit, 300);
+        assert_eq!(limit.idle_latency, Some(Duration::from_millis(1)));
+        for _ in 0..16 {
+            commit(&mut limit, 300);
+        }
+        assert!(limit.idle_latency > Some(VERY_SLOW));
+        assert!(limit.bytes() > 2 << 20);
+    }
+}

@@ -93,11 +93,11 @@ pub(super) fn next_step(
         let listeners = Vec::from_iter(answers.iter().flatten().map(|answer| answer.own_listener));
         let is_own_fault = if tests_listener {
             sick_rules::is_unreachable(&listeners, suspicion.is_some())
-        } else if cause == Cause::Pauses {
-            // Nothing has compared them with those of the peers.
-            !answers.iter().flatten().any(|answer| answer.is_strained)
-        } else {
+        } else if cause == Cause::SlowDisk {
+            // A slow disk has been compared with the followers', so a single one that is strained too explains nothing.
             !answers.iter().flatten().all(|answer| answer.is_strained)
+        } else {
+            !answers.iter().flatten().any(|answer| answer.is_strained)
         };
         let is_known = !tests_listener && findings.confirmed(clock::latest()).is_some();
         is_confirmed = !answers.is_empty()

@@ -129,7 +129,7 @@ fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<
         id,
         is_in_isr: assignment.isr.contains(&id),
         is_slow: waits.is_slow(now),
-        is_late: waits.is_recent(now),
+        is_late: waits.is_repeated(now),
         waits: waits.total(now),
     };
     let own = findings_of(shard, partition);
@@ -244,9 +244,11 @@ fn judge(shard: &Rc<Shard>, id: PartitionId, partition: &Partition) -> Option<Ca
         let key = FollowerId::of(&image, image.partition(id)?, replica.id)?;
         let mut followers = shard.replication.sickness.followers.borrow_mut();
         let follower = followers.get_mut(&key)?;
-        if now < follower.judged_until && !follower.quiet_period.lasts(now) {
+        // If the leader's link may be the cause, the leader gets the time to find that out.
+        let is_sure = replicas.has_prompt_follower() && own.sickness(now).is_none();
+        let is_due = is_sure || follower.waits.has_long_been_slow(now);
+        if is_due && now < follower.judged_until && !follower.quiet_period.lasts(now) {
             (follower.quiet_period).begin_or_extend(shard.settings.replication.lag_max, now);
-            let is_sure = replicas.has_prompt_follower() && own.sickness(now).is_none();
             follower.verdict = if is_sure {
                 reports::SICK
             } else {

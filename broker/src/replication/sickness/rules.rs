@@ -10,7 +10,7 @@ pub(super) struct Replica {
     pub(super) id: i32,
     pub(super) is_in_isr: bool,
     pub(super) is_slow: bool,
-    /// It has caused a long wait just now.
+    /// It has caused more than a single long wait.
     pub(super) is_late: bool,
     pub(super) waits: Duration,
 }
@@ -50,8 +50,10 @@ impl Replicas {
 
     /// Then the leader's link is the suspect. A single follower may be at fault itself.
     pub(super) fn are_all_followers_late(&self) -> bool {
-        let is_late = |follower| self.all[0].is_better_than(follower);
-        self.all.len() > 2 && self.all[1..].iter().all(is_late)
+        let mut followers = self.all[1..].iter();
+        self.all.len() > 2
+            && !self.has_prompt_follower()
+            && followers.any(|it| self.all[0].is_better_than(it))
     }
 
     /// Whether an ISR without this member would be faster and large enough, if the replicas that are out were in it.
