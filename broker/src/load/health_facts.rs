@@ -68,7 +68,7 @@ fn slow_directories(shard: &Shard) -> Vec<SlowDirectory> {
     let online = directories.filter(|(disk, _)| !disk.dir.is_offline());
     let slow = online.filter_map(|(disk, condition)| {
         let findings = condition.findings();
-        let cause = findings.sickness(now).or(findings.symptom(now))?;
+        let cause = findings.sickness(now).or_else(|| findings.symptom(now))?;
         let delay_ms = u64::try_from(findings.longest_wait(now).as_millis()).unwrap_or(u64::MAX);
         Some(SlowDirectory {
             directory: disk.dir.path.display().to_string(),

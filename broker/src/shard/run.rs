@@ -144,19 +144,20 @@ pub(crate) fn run(start: ShardStart) -> bool {
     })
 }
 
-fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
+fn start_ring(start: &ShardStart) -> anyhow::Result<Ring> {
     let ring = Ring::new(&start.ring)?;
-    let io = describe_io(&ring, &start.settings)?;
     if let directories @ 2.. = start.settings.log_dirs.len() {
-        let limit = host::threads::limit();
-        ring.allow_threads(host::threads::for_ring(
-            directories,
-            start.settings.shards,
-            limit,
-        ));
+        let (shards, limit) = (start.settings.shards, host::threads::limit());
+        ring.allow_threads(host::threads::for_ring(directories, shards, limit));
     }
     ring.hold(start.lock.as_fd())
         .context("cannot hold the data directory's lock")?;
+    Ok(ring)
+}
+
+fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
+    let ring = start_ring(&start)?;
+    let io = describe_io(&ring, &start.settings)?;
     if let Some(thread) = start.sync_thread {
         ring.share_sync_thread(thread);
     }

@@ -75,7 +75,7 @@ impl Findings {
     /// What this broker sees by itself. Other brokers may be as slow.
     pub(crate) fn symptom(&self, now: Duration) -> Option<Cause> {
         let pauses = self.pauses.is_slow(now).then_some(Cause::Pauses);
-        pauses.or(self.writes.is_slow(now).then_some(Cause::SlowDisk))
+        pauses.or_else(|| self.writes.is_slow(now).then_some(Cause::SlowDisk))
     }
 
     pub(crate) fn is_overloaded(&self, now: Duration) -> bool {
@@ -112,7 +112,7 @@ impl Findings {
     /// Records that its replicas delay their partitions while others do not. A leader's report has no `cause`.
     pub(crate) fn confirm(&mut self, cause: Option<Cause>, lag_max: Duration, now: Duration) {
         let is_unreachable = self.sickness(now) == Some(Cause::Unreachable);
-        self.cause = cause.or(Some(if is_unreachable {
+        let likely = if is_unreachable {
             Cause::Unreachable
         } else if self.pauses.is_recent(now) {
             Cause::Pauses
@@ -120,7 +120,8 @@ impl Findings {
             Cause::SlowDisk
         } else {
             self.sickness(now).unwrap_or(Cause::SlowLink)
-        }));
+        };
+        self.cause = Some(cause.unwrap_or(likely));
         self.quiet_period.begin_or_extend(lag_max, now);
         self.confirmed_at = now;
     }

@@ -22,7 +22,7 @@ impl Waits {
         let seconds = wait.as_secs() + u64::from(wait.subsec_nanos() > 0);
         let covered = seconds.clamp(1, WINDOW_SECONDS as u64);
         for second in (now.as_secs() + 1).saturating_sub(covered)..=now.as_secs() {
-            let slot = &mut self.0[(second % WINDOW_SECONDS as u64) as usize];
+            let slot = &mut self.0[usize::try_from(second).unwrap_or(0) % WINDOW_SECONDS];
             *slot = (second, wait).max(*slot);
         }
     }

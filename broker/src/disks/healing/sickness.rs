@@ -19,7 +19,7 @@ use crate::watchdog::Cause;
 /// Why this replica delays its partition, or would as soon as it had records to replicate.
 pub(super) fn symptom(shard: &Shard, partition: &Partition) -> Option<Cause> {
     let findings = shard.condition.directories[shard.disks.of(partition.log())].findings();
-    suspicion(shard, partition).or(findings.confirmed(clock::latest()))
+    suspicion(shard, partition).or_else(|| findings.confirmed(clock::latest()))
 }
 
 /// What this broker has seen itself. A hang counts whoever leads, because Apache Kafka reports nothing.
@@ -28,7 +28,7 @@ fn suspicion(shard: &Shard, partition: &Partition) -> Option<Cause> {
     let hang = shard.disks.all[directory]
         .is_stalled()
         .then_some(Cause::SlowDisk);
-    hang.or(shard.replication.sickness.suspicion(directory))
+    hang.or_else(|| shard.replication.sickness.suspicion(directory))
         .or_else(|| are_followers_silent(shard, partition).then_some(Cause::Unreachable))
 }
 

@@ -140,10 +140,8 @@ fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<
         let counts = assignment.isr.contains(&broker) || is_kept_out(shard, assignment, broker);
         if counts && image.is_active(broker) {
             let known = followers.get(&FollowerId::of(&image, assignment, broker)?);
-            all.push(replica(
-                broker,
-                known.map_or(&Waits::default(), |it| &it.waits),
-            ));
+            let waits = known.map(|it| it.waits).unwrap_or_default();
+            all.push(replica(broker, &waits));
         }
     }
     let min_isr = shard
@@ -267,7 +265,7 @@ fn judge(shard: &Rc<Shard>, id: PartitionId, partition: &Partition) -> Option<Ca
         replicas.are_all_followers_late() && !replicas.all[1..].iter().any(is_silent);
     let symptom =
         symptom.filter(|cause| *cause == Cause::Pauses || replicas.is_sick(&replicas.all[0]));
-    symptom.or((has_slow_link && !own.is_overloaded(now)).then_some(Cause::SlowLink))
+    symptom.or_else(|| (has_slow_link && !own.is_overloaded(now)).then_some(Cause::SlowLink))
 }
 
 /// Runs until the shard stops.
