@@ -44,7 +44,7 @@ def connections(machine: int, peers: Iterable[int]) -> set[TcpConnection]:
 
 
 class Network:
-    """Every machine reaches every other until `cut`, `block`, `drop` or `lose` is called. Each call replaces the previous one.
+    """All machines reach each other until `cut`, `block`, `drop` or `lose` is called, which replace each other.
 
     A test can have one."""
 
