@@ -7,15 +7,16 @@
 //!   with each request in flight, so few connections are open.
 //! * The receiver responds to a request within its `timeout_ms`, with `REQUEST_TIMED_OUT` for what is not complete.
 //!   Apache Kafka responds only after its own timeouts.
-//! * The parts for such a partition then share requests only with each other, and get more time, until one succeeds.
+//! * The parts for such a partition then take one of a few slow lanes until one succeeds. Each has one request in flight, which
+//!   gets more time.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
 use async_channel::Sender;
-use foldhash::HashSet;
+use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
@@ -26,6 +27,8 @@ use crate::txn::batch_queue::{Queued, take_batch};
 const OVERLAP_AFTER: Duration = Duration::from_millis(50);
 const BATCH_TIMEOUT_MS: i32 = 1_000;
 const SLOW_BATCH_TIMEOUT_MS: i32 = 10_000;
+/// A partition that has recovered waits for another only if more than this many are slow.
+const SLOW_LANES: usize = 8;
 
 /// What one transaction contributes to a request.
 pub(super) trait Part: Sized + 'static {
@@ -56,16 +59,17 @@ pub(super) trait Part: Sized + 'static {
 type Waiter<P> = (P, Sender<<P as Part>::Outcome>);
 type Queue<P> = VecDeque<Queued<<P as Part>::Key, Waiter<P>>>;
 
-/// The parts that share requests: their broker, their group, and whether they are for slow partitions.
-type Lane<P> = (i32, <P as Part>::Group, bool);
+/// The parts that share requests: their broker, their group, and the slow lane of their partition.
+type Lane<P> = (i32, <P as Part>::Group, Option<usize>);
 
 /// The queues of one shard.
 pub(super) struct Batches<P: Part> {
     /// Each exists for as long as a task sends its requests.
     queues: RefCell<BTreeMap<Lane<P>, Queue<P>>>,
     in_flight: RefCell<BTreeMap<Lane<P>, u32>>,
-    /// The partitions whose latest part has timed out.
-    slow: RefCell<HashSet<PartitionId>>,
+    /// The partitions whose latest part has timed out, each with its slow lane.
+    slow: RefCell<HashMap<PartitionId, usize>>,
+    next_slow_lane: Cell<usize>,
 }
 
 impl<P: Part> Default for Batches<P> {
@@ -74,6 +78,7 @@ impl<P: Part> Default for Batches<P> {
             queues: RefCell::default(),
             in_flight: RefCell::default(),
             slow: RefCell::default(),
+            next_slow_lane: Cell::default(),
         }
     }
 }
@@ -90,13 +95,15 @@ impl<P: Part> Batches<P> {
         Some(batch)
     }
 
-    pub(super) fn is_slow(&self, id: PartitionId) -> bool {
-        self.slow.borrow().contains(&id)
+    pub(super) fn slow_lane(&self, id: PartitionId) -> Option<usize> {
+        self.slow.borrow().get(&id).copied()
     }
 
     pub(super) fn note_outcome(&self, id: PartitionId, has_timed_out: bool) {
         if has_timed_out {
-            self.slow.borrow_mut().insert(id);
+            let next = &self.next_slow_lane;
+            let take_lane = || next.replace((next.get() + 1) % SLOW_LANES);
+            self.slow.borrow_mut().entry(id).or_insert_with(take_lane);
         } else {
             self.slow.borrow_mut().remove(&id);
         }
@@ -109,10 +116,10 @@ pub(super) async fn send<P: Part>(
     shard: &Rc<Shard>,
     broker: i32,
     part: P,
-    is_slow: bool,
+    slow_lane: Option<usize>,
 ) -> P::Outcome {
     let (sender, outcome) = async_channel::bounded(1);
-    let lane = (broker, part.group(), is_slow);
+    let lane = (broker, part.group(), slow_lane);
     let queued = Queued {
         key: part.key(),
         bytes: part.bytes(),
@@ -140,7 +147,9 @@ async fn send_queued<P: Part>(shard: Rc<Shard>, lane: Lane<P>) {
         batches.in_flight.borrow_mut().insert(lane, others + 1);
         let mut request = tasks::spawn(send_batch::<P>(Rc::clone(&shard), lane, batch));
         let wait_max = OVERLAP_AFTER * 2_u32.saturating_pow(others);
-        if let Err(Elapsed) = tasks::timeout(wait_max, &mut request).await {
+        if let (.., Some(_)) = lane {
+            request.await;
+        } else if let Err(Elapsed) = tasks::timeout(wait_max, &mut request).await {
             request.detach();
         }
     }
@@ -148,8 +157,8 @@ async fn send_queued<P: Part>(shard: Rc<Shard>, lane: Lane<P>) {
 
 async fn send_batch<P: Part>(shard: Rc<Shard>, lane: Lane<P>, batch: Vec<Waiter<P>>) {
     let (parts, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-    let (broker, _, is_slow) = lane;
-    let timeout_ms = if is_slow {
+    let (broker, _, slow_lane) = lane;
+    let timeout_ms = if slow_lane.is_some() {
         SLOW_BATCH_TIMEOUT_MS
     } else {
         BATCH_TIMEOUT_MS

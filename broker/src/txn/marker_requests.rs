@@ -159,8 +159,8 @@ async fn write_local(shard: &Rc<Shard>, marker: Marker, ids: &[PartitionId]) -> 
 
 async fn write_remote(shard: Rc<Shard>, leader: i32, remote: RemoteMarker) -> Results {
     let batches = RemoteMarker::batches(&shard);
-    let is_slow = remote.ids.iter().any(|id| batches.is_slow(*id));
-    let results = batches::send(&shard, leader, remote, is_slow).await;
+    let slow_lane = remote.ids.iter().find_map(|id| batches.slow_lane(*id));
+    let results = batches::send(&shard, leader, remote, slow_lane).await;
     for (id, result) in &results {
         let has_timed_out = matches!(
             result,

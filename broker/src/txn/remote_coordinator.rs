@@ -68,12 +68,13 @@ pub(crate) async fn add_or_verify(
         return Ok(Topics::new());
     }
     let batches = &shard.transactions.remote_coordinators;
-    let is_slow = batches.is_slow(partition);
-    let mut missing = batches::send(shard, broker, encode(request), is_slow).await;
+    let send = || batches::send(shard, broker, encode(request), batches.slow_lane(partition));
+    let is_slow = batches.slow_lane(partition).is_some();
+    let mut missing = send().await;
     // The deadline of a batch is shorter than the time that a producer expects its request to get.
     if !is_slow && missing == Err(ErrorCode::RequestTimedOut) {
         batches.note_outcome(partition, true);
-        missing = batches::send(shard, broker, encode(request), true).await;
+        missing = send().await;
     }
     batches.note_outcome(partition, has_timed_out(&missing));
     missing

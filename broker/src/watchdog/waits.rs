@@ -16,11 +16,15 @@ const RECENT_SECONDS: usize = 3;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Waits([(u64, Duration); WINDOW_SECONDS]);
 
+/// Rounded up.
+fn seconds_of(wait: Duration) -> u64 {
+    wait.as_secs() + u64::from(wait.subsec_nanos() > 0)
+}
+
 impl Waits {
     /// Records a wait that has lasted until `now`.
     pub(crate) fn record(&mut self, wait: Duration, now: Duration) {
-        let seconds = wait.as_secs() + u64::from(wait.subsec_nanos() > 0);
-        let covered = seconds.clamp(1, WINDOW_SECONDS as u64);
+        let covered = seconds_of(wait).clamp(1, WINDOW_SECONDS as u64);
         for second in (now.as_secs() + 1).saturating_sub(covered)..=now.as_secs() {
             let slot = &mut self.0[usize::try_from(second).unwrap_or(0) % WINDOW_SECONDS];
             *slot = (second, wait).max(*slot);
@@ -48,7 +52,12 @@ impl Waits {
 
     /// Whether it has had more than a single long wait.
     pub(crate) fn is_repeated(&self, now: Duration) -> bool {
-        self.slow_seconds(WINDOW_SECONDS, now) > 1
+        self.slow_seconds(WINDOW_SECONDS, now) as u64 > seconds_of(self.longest(now)) + 1
+    }
+
+    /// Whether it is on its way to being slow.
+    pub(crate) fn is_late(&self, now: Duration) -> bool {
+        self.is_recent(now) && 2 * self.slow_seconds(WINDOW_SECONDS, now) >= SLOW_SECONDS_MIN
     }
 
     pub(crate) fn has_long_been_slow(&self, now: Duration) -> bool {
@@ -96,6 +105,18 @@ mod tests {
             assert_eq!(waits.is_slow(now), is_slow, "{count} of {wait_ms} ms");
             assert!(!waits.is_slow(now + Duration::from_secs(3)));
         }
+    }
+
+    #[test]
+    fn one_wait_is_not_repeated_although_it_covers_several_seconds() {
+        let mut waits = Waits::default();
+        for passed in [200, 1_300].map(Duration::from_millis) {
+            waits.record(passed, START + Duration::from_millis(750) + passed);
+        }
+        let later = START + Duration::from_secs(8);
+        assert!(!waits.is_repeated(later) && !waits.is_late(later));
+        waits.record(WAIT_MIN, later);
+        assert!(waits.is_repeated(later) && waits.is_late(later));
     }
 
     #[test]

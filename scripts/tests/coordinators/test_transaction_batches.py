@@ -87,6 +87,10 @@ def wait_for_commits(coordinator, producers):
     wait_until(lambda: states(coordinator, producers) == {"CompleteCommit"}, "the transactions are complete")
 
 
+def log_end(node, topic):
+    return node.metric("kafka_log_log_logendoffset", topic=topic)
+
+
 def requests(node, api):
     return node.metric("kafka_network_requestmetrics_requests_total", request=api)
 
@@ -130,6 +134,20 @@ def test_the_markers_that_wait_for_one_broker_share_a_few_connections(cluster):
         assert_holds(lambda: len(list(descriptors.iterdir())) < most, "the leader has few connections", 4)
     wait_for_commits(coordinator, stuck)
     assert requests(leader, "WriteTxnMarkers") < TRANSACTIONS
+
+
+@pytest.mark.long
+def test_the_markers_of_a_recovered_partition_do_not_wait_for_one_that_is_still_stuck(cluster):
+    coordinator, follower, leader, hanging, recovering = start(cluster, 5, [[1, 2]])
+    cluster.admin.create_topic("stuck", assignment=[[3, 4]])
+    cluster.admin.create_topic("late", assignment=[[3, 5]])
+    producers = begin(coordinator, "stuck", 1), begin(coordinator, "late", 1)
+    with hanging.paused():
+        with recovering.paused():
+            commit_at_once(coordinator, follower, [*producers[0], *producers[1]])
+            wait_until(lambda: log_end(leader, "late") > 1, "the marker is written again")
+        wait_for_commits(coordinator, producers[1])
+        assert log_end(leader, "stuck") <= 2, "its second attempt has not ended"
 
 
 @pytest.mark.long

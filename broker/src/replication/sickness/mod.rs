@@ -129,7 +129,8 @@ fn replicas_of(shard: &Shard, id: PartitionId, partition: &Partition) -> Option<
         id,
         is_in_isr: assignment.isr.contains(&id),
         is_slow: waits.is_slow(now),
-        is_late: waits.is_repeated(now),
+        is_late: waits.is_late(now),
+        is_prompt: !waits.is_repeated(now) && !waits.is_recent(now),
         waits: waits.total(now),
     };
     let own = findings_of(shard, partition);

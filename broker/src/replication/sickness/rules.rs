@@ -6,12 +6,14 @@ use crate::watchdog::WORSE_FACTOR;
 
 /// A member of the ISR, or a replica that is kept out of it.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Replica {
     pub(super) id: i32,
     pub(super) is_in_isr: bool,
     pub(super) is_slow: bool,
-    /// It has caused more than a single long wait.
     pub(super) is_late: bool,
+    /// It has caused at most one long wait, and not just now.
+    pub(super) is_prompt: bool,
     pub(super) waits: Duration,
 }
 
@@ -45,14 +47,14 @@ impl Replicas {
 
     /// Whether a follower shows that the leader's link is not why another one is slow.
     pub(super) fn has_prompt_follower(&self) -> bool {
-        self.all[1..].iter().any(|follower| !follower.is_late)
+        self.all[1..].iter().any(|follower| follower.is_prompt)
     }
 
     /// Then the leader's link is the suspect. A single follower may be at fault itself.
     pub(super) fn are_all_followers_late(&self) -> bool {
         let mut followers = self.all[1..].iter();
         self.all.len() > 2
-            && !self.has_prompt_follower()
+            && followers.clone().all(|it| it.is_late)
             && followers.any(|it| self.all[0].is_better_than(it))
     }
 
@@ -93,6 +95,7 @@ mod tests {
             is_in_isr: index + out < waits_ms.len(),
             is_slow: *wait_ms >= 200,
             is_late: *wait_ms >= 200,
+            is_prompt: *wait_ms < 200,
             waits: Duration::from_millis(*wait_ms),
         };
         let all = waits_ms.iter().enumerate().map(replica).collect();
