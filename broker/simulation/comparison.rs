@@ -1,5 +1,6 @@
 //! Runs the same gray failure with the rule on sick replicas and without it. With it, no partition may be blocked for longer.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use runtime::extent::ExtentPool;
@@ -116,7 +117,10 @@ impl Cluster<'_> {
         let service = self.start_probes(&partitions, 1);
         self.context.is_over.set(false);
         let client = Client::new(&self.context, "leader-acks");
-        self.spawn_client(producer::run(client, Acks::Leader));
+        let context = Rc::clone(&self.context);
+        self.spawn_client(async move {
+            context.spawn("leader-acks", producer::run(client, Acks::Leader));
+        });
         let began = self.env.world.now();
         for (at, fault) in &self.plan.compared_faults {
             self.run_until(began + *at);
