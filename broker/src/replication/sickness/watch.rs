@@ -69,7 +69,14 @@ impl Watch {
                     findings.writes.record(writes[index], now);
                 }
                 if is_starved || saturated > before {
-                    findings.overload.record(ROUND, now);
+                    findings.overload.record(
+                        if is_starved {
+                            now.saturating_sub(began)
+                        } else {
+                            ROUND
+                        },
+                        now,
+                    );
                 }
             });
         }
