@@ -102,10 +102,12 @@ fn offset_to_join(
     let min_isr = shard.topic_config(&image, topic).min_insync_replicas as usize;
     let end_offset = partition.log().end_offset();
     let commits_more = end_offset.min(high_watermark + 1);
-    if controller::can_be_spared(&image, assignment, follower, min_isr) {
-        sickness::is_wanted(shard, id, partition, follower).then_some(commits_more)
-    } else if !controller::is_on_standby(&image, assignment, follower) {
-        Some(high_watermark)
+    let is_wanted = || sickness::is_wanted(shard, id, partition, follower);
+    if sickness::is_in_quiet_period(shard, assignment, follower) {
+        // The ISR may have a member on standby, which its waits show to accept writes.
+        is_wanted().then_some(high_watermark)
+    } else if controller::can_be_spared(&image, assignment, follower, min_isr) {
+        is_wanted().then_some(commits_more)
     } else if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
         Some(commits_more)
     } else {

@@ -35,6 +35,8 @@ pub(super) struct Facts {
     /// It leads, and the ISR could spare it with the replicas that are out.
     pub(super) is_replaceable: bool,
     pub(super) is_on_standby: bool,
+    pub(super) is_preferred: bool,
+    /// Another replica leads.
     pub(super) has_leader: bool,
     /// Of its log directory.
     pub(super) is_in_quiet_period: bool,
@@ -54,8 +56,9 @@ pub(super) enum Step {
 pub(super) fn next_step(facts: Facts) -> Step {
     let is_unreachable = facts.symptom == Some(Cause::Unreachable);
     if facts.is_on_standby {
-        // An unreachable replica joins an ISR that needs it without leaving standby, or it would be elected again.
-        let may_stay = facts.can_be_spared || (is_unreachable && facts.has_leader);
+        // These join an ISR that needs them without leaving standby, or they would be elected again.
+        let may_stay =
+            facts.can_be_spared || ((is_unreachable || facts.is_preferred) && facts.has_leader);
         let stays = facts.is_enabled && facts.is_in_quiet_period && may_stay;
         return if stays { Step::Wait } else { Step::Serve };
     }
@@ -81,6 +84,7 @@ mod tests {
         can_be_spared: true,
         is_replaceable: false,
         is_on_standby: false,
+        is_preferred: false,
         has_leader: true,
         is_in_quiet_period: true,
         is_enabled: true,
@@ -128,15 +132,19 @@ mod tests {
     }
 
     #[test]
-    fn an_unreachable_replica_stays_on_standby_in_an_isr_that_needs_it_while_another_leads() {
-        let needed = Facts {
-            is_on_standby: true,
-            can_be_spared: false,
-            symptom: Some(Cause::Unreachable),
-            ..SLOW
-        };
-        assert_eq!(next_step(needed), Step::Wait);
-        assert_eq!(step_with(needed, |it| it.has_leader = false), Step::Serve);
+    fn an_unreachable_or_preferred_replica_stays_on_standby_in_an_isr_that_needs_it_while_another_leads()
+     {
+        for (cause, is_preferred) in [(Cause::Unreachable, false), (Cause::SlowDisk, true)] {
+            let needed = Facts {
+                is_on_standby: true,
+                can_be_spared: false,
+                symptom: Some(cause),
+                is_preferred,
+                ..SLOW
+            };
+            assert_eq!(next_step(needed), Step::Wait);
+            assert_eq!(step_with(needed, |it| it.has_leader = false), Step::Serve);
+        }
     }
 
     #[test]

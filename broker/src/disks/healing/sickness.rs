@@ -111,7 +111,8 @@ pub(super) fn next_step(
         can_be_spared: controller::can_be_spared(image, assignment, node_id, min_isr),
         is_replaceable: is_confirmed && sickness::is_replaceable(shard, id, &partition),
         is_on_standby,
-        has_leader: assignment.leader != NO_LEADER,
+        is_preferred: assignment.replicas.first() == Some(&node_id),
+        has_leader: ![NO_LEADER, node_id].contains(&assignment.leader),
         is_in_quiet_period: findings.quiet_period.lasts(clock::latest()),
         is_enabled: is_enabled(shard, image),
     })

@@ -105,12 +105,18 @@ fn findings_of(shard: &Shard, partition: &Partition) -> Arc<Findings> {
     shard.condition.directories[shard.disks.of(partition.log())].findings()
 }
 
-/// Whether a replica is on standby, or in a quiet period with this leader. It joins only an ISR that has a use for it.
-pub(super) fn is_kept_out(shard: &Shard, assignment: &PartitionImage, broker: i32) -> bool {
+/// Whether this leader has found a follower sick, and its quiet period lasts.
+pub(super) fn is_in_quiet_period(shard: &Shard, assignment: &PartitionImage, broker: i32) -> bool {
     let (image, followers) = (shard.image(), shard.replication.sickness.followers.borrow());
     let follower = FollowerId::of(&image, assignment, broker).and_then(|key| followers.get(&key));
-    let is_quiet = follower.is_some_and(|follower| follower.quiet_period.lasts(clock::latest()));
-    (is_quiet && is_enabled(shard)) || controller::is_on_standby(&image, assignment, broker)
+    follower.is_some_and(|follower| follower.quiet_period.lasts(clock::latest()))
+        && is_enabled(shard)
+}
+
+/// Such a replica joins only an ISR that has a use for it.
+pub(super) fn is_kept_out(shard: &Shard, assignment: &PartitionImage, broker: i32) -> bool {
+    is_in_quiet_period(shard, assignment, broker)
+        || controller::is_on_standby(&shard.image(), assignment, broker)
 }
 
 /// Whether a replica is expected to keep up. Any other one catches up as fast as it may, however long that takes.
@@ -164,10 +170,7 @@ pub(super) fn is_wanted(
 
 /// Whether this leader could leave the ISR if the replicas that are out were in it. Its successor sees to that.
 pub(crate) fn is_replaceable(shard: &Shard, id: PartitionId, partition: &Partition) -> bool {
-    replicas_of(shard, id, partition).is_some_and(|replicas| {
-        replicas.is_replaceable(&replicas.all[0])
-            || (replicas.are_all_followers_late() && replicas.all.len() > replicas.needed)
-    })
+    replicas_of(shard, id, partition).is_some_and(|it| it.is_replaceable(&it.all[0]))
 }
 
 /// Proposes to remove a sick follower from the ISR.
@@ -283,8 +286,14 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         });
         sickness.suspicions.replace(suspicions.collect());
         let now = clock::monotonic();
+        // A follower may then be out by mistake, and this leader cannot leave before it has returned.
+        let has_slow_link = sickness
+            .suspicions
+            .borrow()
+            .values()
+            .any(|it| *it == Cause::SlowLink);
         sickness.followers.borrow_mut().retain(|key, follower| {
-            if follower.waits.is_still_slow(now) {
+            if follower.waits.is_still_slow(now) && !has_slow_link {
                 follower.quiet_period.extend(now);
                 let is_sick = follower.quiet_period.lasts(now);
                 let verdict = if is_sick {
