@@ -20,8 +20,10 @@ use super::tests::run;
 
 /// From the first fault on. The second one comes in the first half.
 const LENGTH: Duration = Duration::from_secs(40);
-/// What one handover and one catch-up may take on a volume whose every operation takes 300 ms.
+/// What one handover and one catch-up may take.
 const ALLOWANCE: Duration = Duration::from_secs(5);
+/// The same if that includes a truncation on a volume whose every operation takes 300 ms, which alone takes 7 s.
+const ALLOWANCE_ON_SLOW_VOLUME: Duration = Duration::from_secs(8);
 /// Some faults block only what their broker leads. If the first handover has made it lead more, it needs this long to notice
 /// its fault and hand that over in turn.
 const SECOND_HANDOVER: Duration = Duration::from_secs(10);
@@ -92,6 +94,13 @@ pub(crate) fn compare(seed: u64, pool: &ExtentPool) -> Report {
                 ..
             },
         )) => SECOND_HANDOVER,
+        Some((
+            _,
+            Fault::Gray {
+                fault: GrayFault::SlowVolume | GrayFault::SlowDirectory,
+                ..
+            },
+        )) => ALLOWANCE_ON_SLOW_VOLUME,
         _ => ALLOWANCE,
     };
     let is_worse = pairs.any(|(on, off)| *on > *off + allowance);

@@ -37,7 +37,7 @@
 //! | `FencedBrokerSendsClientsAway` | a broker that has been fenced for 4 s and reaches its peers serves no stale metadata, on an old or a new connection |
 //! | `LeadersServeWithoutQuorum` | while there is no active controller, no broker sends its clients away, and writes keep their latency |
 //! | `StandbyKeepsMinIsr` | a sick replica that goes on standby never leaves fewer than two replicas in the ISR, or fewer than `min.insync.replicas` |
-//! | `NeverWorseThanOff` | under a gray failure and a second fault, no partition is blocked for 5 s longer than without the rule on sick replicas, or 10 s if that fault harms only leaders |
+//! | `NeverWorseThanOff` | under a gray failure and a second fault, no partition is blocked for 5 s longer than without the rule on sick replicas, 8 s if that fault is a slow volume, or 10 s if it harms only leaders |
 //! | `EquallySlowReplicasStay` | while all disks are equally slow, no replica of a partition with writes goes on standby |
 //! | `ClusterRecovers` | within 60 s after the faults stop (600 s under quotas), every client finishes, every partition accepts and serves records, and all replicas are equal |
 //!

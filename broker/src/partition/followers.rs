@@ -219,6 +219,11 @@ impl Followers {
             .filter_map(|follower| follower.end_offset)
     }
 
+    pub(crate) fn have_members_fetched(&self) -> bool {
+        let mut all = self.followers.iter();
+        all.all(|(id, follower)| follower.end_offset.is_some() || !self.isr.members.contains(id))
+    }
+
     /// The followers that have every record, and are not in the ISR.
     pub(crate) fn complete_outside_isr(&self, log_end: i64) -> impl Iterator<Item = i32> {
         let outside = (self.followers.keys().copied()).filter(|id| !self.is_in_maximal_isr(*id));

@@ -173,6 +173,11 @@ pub(crate) fn is_replaceable(shard: &Shard, id: PartitionId, partition: &Partiti
     replicas_of(shard, id, partition).is_some_and(|it| it.is_replaceable(&it.all[0]))
 }
 
+/// A follower that has not fetched from this leader has no waits, and would pass as the best.
+fn is_comparable(partition: &Partition) -> bool {
+    partition.with_followers(|followers, _| followers.have_members_fetched()) == Some(true)
+}
+
 /// Proposes to remove a sick follower from the ISR.
 pub(super) fn shrink_isr(shard: &Rc<Shard>, id: PartitionId, partition: &Partition) -> Option<()> {
     let image = shard.image();
@@ -182,7 +187,7 @@ pub(super) fn shrink_isr(shard: &Rc<Shard>, id: PartitionId, partition: &Partiti
         .isr
         .iter()
         .find(|broker| is_sick(broker) && is_enabled(shard))?;
-    let replicas = replicas_of(shard, id, partition)?;
+    let replicas = replicas_of(shard, id, partition).filter(|_| is_comparable(partition))?;
     let mut members = replicas.followers_in_isr();
     let leaving = members.find(|member| is_sick(&member.id) && replicas.may_leave(member))?;
     let is_proposed = partition.with_followers(|followers, _| {
@@ -235,7 +240,8 @@ fn judge(shard: &Rc<Shard>, id: PartitionId, partition: &Partition) -> Option<Ca
         findings_of(shard, partition),
     );
     let symptom = own.symptom(now);
-    let Some(replicas) = replicas_of(shard, id, partition) else {
+    let Some(replicas) = replicas_of(shard, id, partition).filter(|_| is_comparable(partition))
+    else {
         return symptom.filter(|cause| *cause == Cause::Pauses);
     };
     // Among brokers at their limits, the whole backlog is at the one that is a little slower.
