@@ -510,7 +510,7 @@ fn a_slow_broker_is_a_warning_only_if_its_peers_are_well() {
     assert_eq!(problem_kinds(&sick), [ProblemKind::SickBroker]);
     let report = Report::new(&sick);
     assert!(!report.is_healthy && obstacles(&sick, 1).is_empty());
-    for part in ["broker 1", "it pauses", "/a (writes take 300 ms), /b"] {
+    for part in ["broker 1", "it pauses", "/a (writes wait up to 300 ms), /b"] {
         assert!(report.problems[0].message.contains(part), "{part}");
     }
 }
